@@ -62,7 +62,7 @@ struct MoveThrottleControlTests {
         for _ in 0..<30 { scene.round() }
         #expect(scene.control.bytesPerSecond != nil)
         scene.demand = 10
-        for _ in 0..<300 { scene.round() }
+        for _ in 0..<600 { scene.round() }
         #expect(scene.control.bytesPerSecond == nil)
     }
 }

@@ -56,7 +56,7 @@ def test_a_schema_that_exceeds_the_frames_of_the_target_arrives_in_pages(make_no
     source, target = make_node("source", "--durability", "os").start(), make_node("target", "--max-frame", "1MiB").start()
     with source.wire() as link:
         for number in range(150):
-            link.ok(wire.CREATE_COLLECTION, database="shop", collection=f"c{number}", validator={"note": {"$ne": f"{number:10000}"}})
+            link.ok(wire.CREATE_COLLECTION, database="shop", collection=f"c{number}", validator={"$jsonSchema": {"description": f"{number:10000}"}})
         before = image(link)
     move(source, target)
     assert requests(target, "MOVE_IN_SCHEMA") > 1
@@ -78,6 +78,15 @@ def test_a_copy_resumes_inside_a_collection_and_takes_up_new_ones(pair):
     assert_same(before, target)
 
 
+def test_a_scan_leaves_out_what_the_wal_brings(pair):
+    source, target = pair
+    steps = Steps(source, target).send_schema()
+    through = steps.ok(wire.MOVE_STATUS)["lsn"]
+    with source.wire() as link:
+        link.ok(wire.CREATE, ORDERS, data={"_id": 1})
+    assert [steps.ok(wire.MOVE_OUT_SCAN, places=[1], after_key=b"", through=each)["count"] for each in (through, None)] == [1, 2]
+
+
 def test_a_catalog_change_in_another_database_leaves_the_schema_valid(pair):
     source, target = pair
     steps = Steps(source, target).copy()
@@ -87,7 +96,7 @@ def test_a_catalog_change_in_another_database_leaves_the_schema_valid(pair):
 
 
 @pytest.mark.parametrize(("kind", "change"), [
-    (wire.ALTER_COLLECTION, {"before_images": True}), (wire.ALTER_COLLECTION, {"validator": {"n": 1}}), (wire.RENAME_COLLECTION, {"to": "sales"}),
+    (wire.ALTER_COLLECTION, {"before_images": True}), (wire.ALTER_COLLECTION, {"validator": {"$jsonSchema": {"required": ["n"]}}}), (wire.RENAME_COLLECTION, {"to": "sales"}),
     (wire.ALTER_INDEX, {"name": "ends_1", "expire_after": 9}), (wire.CREATE, {"data": {"vector": [1.0, 0.0]}}),
     (wire.ALTER_DATABASE, {"collection": None, "limits": {"max_streams": 1}})])
 def test_each_change_in_place_changes_the_digest(pair, kind, change):
@@ -169,7 +178,7 @@ def test_metrics_follow_a_move(pair):
     assert (phases(source), phases(target)) == (["moving"], ["importing"])
     with source.wire() as link:
         for _ in range(20):
-            link.ok(wire.CREATE, ORDERS, data={})
+            link.ok(wire.CREATE, ORDERS, data={}, durability="disk")
     assert of_shop("lag_records") >= 20 and of_shop("retained_bytes") > 0
     assert 0 < of_shop("idle_seconds") < 600 and 0 < of_shop("age_seconds") < 600
     steps.follow().follow(retains=True)

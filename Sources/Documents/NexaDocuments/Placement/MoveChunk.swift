@@ -11,6 +11,8 @@ package struct MoveChunk {
     package static let byteCountMax: Int = 2 << 20
     /// Small collections share a chunk. Each costs two seeks.
     package static let collectionCountMax: Int = 1_000
+    /// Of one scan, with what it skips.
+    private static let readByteCountMax: Int = 32 << 20
 
     package let batch = WriteBatch(reserve: 64 << 10)
 
@@ -51,10 +53,12 @@ package struct MoveChunk {
     /// Fills the chunk from the collections at `places`, at one LSN: the channels of each and then its
     /// documents, expired ones included. In the first it goes on after `key`, unless that is empty.
     /// Returns how many were read to their end, and the last key that was read of the next, or none.
-    /// - Parameter collections: in the order of the schema.
-    package func scan(_ places: [UInt64], of collections: [Collection], after key: [UInt8], _ engine: Engine)
-        throws(DocumentError) -> (finishedCount: Int, lastKey: [UInt8], lsn: LSN)
-    {
+    /// - Parameters:
+    ///   - collections: in the order of the schema.
+    ///   - last: what was written after it is skipped.
+    package func scan(
+        _ places: [UInt64], of collections: [Collection], after key: [UInt8], through last: LSN = .max, _ engine: Engine
+    ) throws(DocumentError) -> (finishedCount: Int, lastKey: [UInt8], lsn: LSN) {
         guard (1...Self.collectionCountMax).contains(places.count), places.allSatisfy({ $0 >= 1 && $0 <= collections.count })
         else {
             throw DocumentError(
@@ -70,12 +74,16 @@ package struct MoveChunk {
             reader.release()
             snapshot.release()
         }
+        var readByteCount: Int = 0
         func copy(from lower: [UInt8], to upper: [UInt8], place: UInt32, isWhole: Bool) throws(StorageError) -> [UInt8]? {
             let entries = reader.makeIterator(lowerBound: lower, upperBound: upper, at: snapshot.lsn, fillCache: false)
             try entries.seekToFirst()
             while entries.isValid {
-                add(entries.key, entries.value, place: place)
-                if isFull, !isWhole { return Array(DocumentWorker.documentKey(entries.key)) }
+                if entries.lsn <= last { add(entries.key, entries.value, place: place) }
+                readByteCount += entries.key.count + entries.value.count
+                if isFull || readByteCount >= Self.readByteCountMax, !isWhole {
+                    return Array(DocumentWorker.documentKey(entries.key))
+                }
                 try entries.next()
             }
             return nil
@@ -87,8 +95,8 @@ package struct MoveChunk {
                     _ = try copy(from: prefix, to: KeySpace.upperBound(ofPrefix: prefix), place: place, isWhole: true)
                 }
                 let (lower, upper): ([UInt8], [UInt8]) = (collection.keySpace.lower + after + [0], collection.keySpace.upper)
-                if let last = try copy(from: lower, to: upper, place: place, isWhole: false) {
-                    return (finishedCount, last, snapshot.lsn)
+                if let lastKey = try copy(from: lower, to: upper, place: place, isWhole: false) {
+                    return (finishedCount, lastKey, snapshot.lsn)
                 }
                 if isFull { return (finishedCount + 1, [], snapshot.lsn) }
             }

@@ -44,7 +44,8 @@ struct MoveReadCommands: RequestHandler {
     func scan(_ request: MoveOutScan, _ step: MoveStep) throws(DocumentError) -> MoveOutScan.Response {
         let collections: [Collection] = try listing(step, ticket: request.ticket, digest: request.digest).collections
         let chunk = MoveChunk()
-        let (finishedCount, lastKey, lsn) = try chunk.scan(request.places, of: collections, after: request.afterKey, engine)
+        let (finishedCount, lastKey, lsn) = try chunk.scan(
+            request.places, of: collections, after: request.afterKey, through: request.through ?? .max, engine)
         // A collection may have been dropped or replaced before the snapshot.
         catalog.waitForChange()
         _ = try listing(step, ticket: request.ticket, digest: request.digest)

@@ -90,7 +90,8 @@ struct MoveAttempt {
         while copy.progress.lsn < lsn {
             try report(stage != .cuttingOver && copy.throttle.bytesPerSecond != nil ? .throttling : stage)
             let before: MoveProgress = copy.progress
-            try copy.follow(through: lsn)
+            // The bound only guides the throttle: a verification has to outpace a collection that grows.
+            try copy.follow(through: lsn, within: Self.catchUpMax.lowerBound)
             if copy.progress == before { usleep(1_000) }
         }
     }

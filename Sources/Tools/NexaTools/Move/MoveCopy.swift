@@ -15,6 +15,9 @@ final class MoveCopy {
     private(set) var throttle: MoveThrottleControl
     /// Of the schema that the target has.
     private(set) var digest: String = ""
+    /// The WAL after it is replayed for every collection of that schema. So the copy can skip what was
+    /// written since, and does not chase the end of a collection that grows.
+    private var replayStart: LSN = 0
     private var order = MoveOrder()
     private var retainedAt: ContinuousClock.Instant?
 
@@ -49,6 +52,7 @@ final class MoveCopy {
                 mergesUsers: mergesUsers))
         guard let stored = applied.progress else { throw .refused("the target has stored no progress") }
         (progress, restarts, digest, order) = (stored, false, page.digest, MoveOrder(ids: applied.ids, end: stored.end))
+        replayStart = progress.lsn
         return header
     }
 
@@ -100,7 +104,7 @@ final class MoveCopy {
         let countMax: Int = min(MoveChunk.collectionCountMax, min(source.frameByteCountMax, target.frameByteCountMax) / 20)
         return MoveOutScan(
             ticket: ticket, digest: digest, places: order.places(from: cursor, countMax: countMax), afterKey: cursor.key,
-            hashes: hashes)
+            through: hashes ? nil : replayStart, hashes: hashes)
     }
 
     /// Writes a chunk and then `progress`, in parts that fit the target's frames.

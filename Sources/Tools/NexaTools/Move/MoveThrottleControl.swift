@@ -29,7 +29,8 @@ struct MoveThrottleControl {
     /// The round after which the current window began.
     private var start: Round?
     private var byteCount: Int = 0
-    private var hasCaughtUp: Bool = false
+    /// Of the rounds that have not caught up.
+    private var behindByteCount: Int = 0
     private var outrunCount: Int = 0
 
     mutating func note(_ round: Round) {
@@ -38,20 +39,23 @@ struct MoveThrottleControl {
             return begin(after: round)
         }
         byteCount += round.byteCount
-        hasCaughtUp = hasCaughtUp || round.hasCaughtUp || round.byteCount <= Self.smallByteCount
+        if !round.hasCaughtUp, round.byteCount > Self.smallByteCount { behindByteCount += round.byteCount }
         guard round.end - start.end >= Self.window else { return }
         let (written, applied): (UInt64, UInt64) = (round.sourceLSN - start.sourceLSN, round.targetLSN - start.targetLSN)
-        let isOutrun: Bool = !hasCaughtUp && written > applied / 2
-        outrunCount = isOutrun ? outrunCount + 1 : 0
-        if isOutrun, bytesPerSecond != nil || outrunCount >= Self.outrunWindowCount {
+        let isBehind: Bool = behindByteCount > byteCount / 2
+        outrunCount = isBehind && written > applied / 2 ? outrunCount + 1 : 0
+        if outrunCount >= (bytesPerSecond == nil ? Self.outrunWindowCount : 1) {
             let speed = UInt64(Double(byteCount) / ((round.end - start.end) / .seconds(1)))
             bytesPerSecond = max(Self.rates.lowerBound, min(bytesPerSecond ?? .max, speed, Self.rates.upperBound) / 2)
-        } else if let rate = bytesPerSecond, hasCaughtUp || written < applied / 4 {
-            let raised: UInt64 = rate + rate / (hasCaughtUp ? 1 : 2)
+            // The next round still shows what was written at the former rate.
+            return begin(after: nil)
+        }
+        if let rate = bytesPerSecond, !isBehind || written < applied / 4 {
+            let raised: UInt64 = rate + rate / 4
             bytesPerSecond = raised > Self.rates.upperBound ? nil : raised
         }
         begin(after: round)
     }
 
-    private mutating func begin(after round: Round) { (start, byteCount, hasCaughtUp) = (round, 0, false) }
+    private mutating func begin(after round: Round?) { (start, byteCount, behindByteCount) = (round, 0, 0) }
 }
