@@ -7,7 +7,9 @@ from urllib.parse import quote
 
 import pytest
 
+from rig import wire
 from rig.gateway import Http
+from rig.moves import move
 from rig.node import Node, metric
 from rig.waiting import wait_until
 
@@ -343,3 +345,27 @@ def test_a_shutdown_ends_server_sent_events_with_the_type_end(make_node):
     assert node.stop() == 0
     error = stream.event()["error"]
     assert (stream.fields["event"], error["code"], stream.response.read()) == ("end", "SUBSCRIPTION_LOST", b"")
+
+
+def test_an_event_source_is_redirected_when_it_reconnects_after_a_move(make_node) -> None:
+    source, target = (make_node(name, "--http-port", "0").start() for name in ("source", "target"))
+    query = "database=shop&collection=orders"
+    Http(source)("PUT", "/databases/shop/collections/orders/before", {})
+    stream = EventStream(source, query)
+    move(source, target)
+    Http(target)("PUT", "/databases/shop/collections/orders/after", {})
+    assert (stream.event()["error"]["code"], stream.fields["event"]) == ("MOVED", "end")
+    status, problem = Http(source)("GET", f"/changes?{query}", Accept="text/event-stream", Last_Event_ID=stream.fields["id"])
+    assert status != 200 and problem["code"] == "MOVED"
+    assert EventStream(target, query, last_event_id=stream.fields["id"]).keys(1) == ["after"]
+
+
+def test_an_event_source_is_refused_after_an_error_that_resuming_would_repeat(api, link, follow, name) -> None:
+    api("PUT", f"/collections/{name}/a", {"tenant": "acme"})
+    start = api.last.headers["X-Nexa-Token"]
+    api("DELETE", f"/collections/{name}/a")
+    link.ok(wire.ALTER_COLLECTION, collection=name, before_images=True)
+    query = f"collection={name}&filter={ACME}&after={start}"
+    stream = follow(query, EventStream)
+    assert (stream.event()["error"]["code"], stream.fields["event"]) == ("BAD_REQUEST", "end")
+    assert api("GET", f"/changes?{query}", Accept="text/event-stream", Last_Event_ID=stream.fields["id"])[0] == 400
