@@ -35,7 +35,7 @@ def image(link: wire.Wire, database: str = "shop") -> dict:
         while chunk := link.ok(wire.QUERY, names, sort={"_id": 1}, limit=500, include_vector=True, **page):
             documents += chunk
             page = {"filters": {"_id": {"$gt": chunk[-1]["_id"]}}}
-        volatile = ("entries", "bytes", "uses", "last_used", "created_at", "segments", "recall")
+        volatile = ("entries", "bytes", "disk_bytes", "uses", "last_used", "created_at", "segments", "recall")
         indexes = [{key: value for key, value in index.items() if key not in volatile} for index in link.ok(wire.LIST_INDEXES, names)["indexes"]]
         return {"documents": documents, "options": link.ok(wire.DESCRIBE_COLLECTION, names), "indexes": sorted(indexes, key=lambda each: each["name"]),
                 "channels": link.ok(wire.LIST_CHANNELS, names)["channels"]}
