@@ -1,6 +1,5 @@
+import NexaTools
 import Testing
-
-@testable import NexaTools
 
 struct MoveThrottleControlTests {
     /// A source and a target in rounds of 100 ms. A record has 1,000 bytes.

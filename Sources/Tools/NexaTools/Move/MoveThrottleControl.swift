@@ -5,15 +5,20 @@ import NexaSystem
 /// It halves the rate until the target applies the WAL twice as fast as the source extends it, and
 /// raises it again when there is slack. So it need not know what a write costs: a short request may
 /// change many documents.
-struct MoveThrottleControl {
+package struct MoveThrottleControl {
     /// One chunk of the WAL, read and applied.
-    struct Round {
+    package struct Round {
         let end: ContinuousClock.Instant
         /// The end of the source's WAL.
         let sourceLSN: LSN
         let targetLSN: LSN
         let byteCount: Int
         let hasCaughtUp: Bool
+
+        package init(end: ContinuousClock.Instant, sourceLSN: LSN, targetLSN: LSN, byteCount: Int, hasCaughtUp: Bool) {
+            (self.end, self.sourceLSN, self.targetLSN) = (end, sourceLSN, targetLSN)
+            (self.byteCount, self.hasCaughtUp) = (byteCount, hasCaughtUp)
+        }
     }
 
     private static let window: Duration = .milliseconds(500)
@@ -25,7 +30,7 @@ struct MoveThrottleControl {
     private static let smallByteCount: Int = 16 << 10
 
     /// Nil: no throttle.
-    private(set) var bytesPerSecond: UInt64?
+    package private(set) var bytesPerSecond: UInt64?
     /// The round after which the current window began.
     private var start: Round?
     private var byteCount: Int = 0
@@ -33,7 +38,9 @@ struct MoveThrottleControl {
     private var behindByteCount: Int = 0
     private var outrunCount: Int = 0
 
-    mutating func note(_ round: Round) {
+    package init() {}
+
+    package mutating func note(_ round: Round) {
         // A new copy, or another leader, may be at earlier LSNs.
         guard let start, start.sourceLSN <= round.sourceLSN, start.targetLSN <= round.targetLSN else {
             return begin(after: round)
