@@ -138,6 +138,14 @@ extension Executor {
         if cluster.addresses.contains(where: placement.peer.contains) {
             return placement.redirect(database, Self.gateway(of: cluster))
         }
+        // A cluster that has yielded knows better than an entry of that generation which names a lost
+        // cluster, or its own former id.
+        if placement.continuation == nil, generation == placement.generation {
+            let own: [String] = membership.directoryID.flatMap { membership.directory?.cachedCluster($0) }?.addresses ?? []
+            if cluster.freeByteCount == nil || cluster.addresses.contains(where: own.contains) {
+                return placement.redirect(database)
+            }
+        }
         return Placement.moved(database, "has moved to", cluster.addresses, generation, Self.gateway(of: cluster))
     }
 
