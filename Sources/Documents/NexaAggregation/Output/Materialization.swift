@@ -90,9 +90,12 @@ package final class Materialization {
         if pending.isEmpty, !isInputOver { try readPage(budget) } else { try rows.work.begin(budget) }
         guard !pending.isEmpty || isInputOver else { return false }
         (hasBegun, worker.context.mode) = (true, .committed)
-        if isReplacing { try checkDatabase(worker.store.catalog) }
+        let catalog: Catalog = worker.store.catalog
+        if isReplacing { try checkDatabase(catalog) }
         if isReplacing, staging == nil {
-            staging = try StagingCollection(for: destination, in: database, worker.store.catalog, options.durability)
+            try changeDatabase(catalog) { () throws(DocumentError) in
+                staging = try StagingCollection(for: destination, in: database, catalog, options.durability)
+            }
             collection = staging!.collection
         }
         while !pending.isEmpty {
@@ -101,10 +104,17 @@ package final class Materialization {
             if rows.work.isStepOver { return false }
         }
         if isInputOver, let staging {
-            try checkDatabase(worker.store.catalog)
-            lsn = try staging.publish(destination)
+            try changeDatabase(catalog) { () throws(DocumentError) in lsn = try staging.publish(destination) }
         }
         return isInputOver
+    }
+
+    /// A change by name after a rename or a drop of the database would create that name again.
+    private func changeDatabase(_ catalog: Catalog, _ change: () throws(DocumentError) -> Void) throws(DocumentError) {
+        try catalog.withStableDatabaseNames { () throws(DocumentError) in
+            try checkDatabase(catalog)
+            try change()
+        }
     }
 
     /// The target is known by name. After a rename or a drop of the database, that name would put the
@@ -150,11 +160,11 @@ package final class Materialization {
     private func writeBatch(_ worker: DocumentWorker) throws(DocumentError) {
         if self.collection == nil {
             let catalog: Catalog = worker.store.catalog
-            try checkDatabase(catalog)
-            self.collection = try catalog.createCollection(
-                database: database, name: destination.collection, durability: options.durability
-            ).collection
-            try checkDatabase(catalog)
+            try changeDatabase(catalog) { () throws(DocumentError) in
+                self.collection = try catalog.createCollection(
+                    database: database, name: destination.collection, durability: options.durability
+                ).collection
+            }
         }
         let collection: Collection = self.collection!
         let (places, end): ([Int], Int) = try prepareBatch(collection)

@@ -21,6 +21,8 @@ extension Catalog {
         _ name: String, durability: Durability = .disk, note: OperationNote? = nil
     ) throws(DocumentError) -> LSN {
         if name == CatalogView.defaultDatabase { throw DocumentError(.badRequest, "Cannot drop 'default' database") }
+        databaseNames.lock()
+        defer { databaseNames.unlock() }
         changes.lock()
         defer { changes.unlock() }
         return try drop(name, .drop, durability, note)

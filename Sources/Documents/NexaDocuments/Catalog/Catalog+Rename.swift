@@ -29,6 +29,12 @@ extension Catalog {
     /// Grows when this node, as the leader, has renamed or dropped a database, before any later change of the catalog.
     package var databaseChangeCount: Int { databaseChanges.load(ordering: .sequentiallyConsistent) }
 
+    /// Runs `body` while no database is renamed or dropped, so that a check of a database's name
+    /// still holds for the changes that `body` makes under that name.
+    package func withStableDatabaseNames(_ body: () throws(DocumentError) -> Void) throws(DocumentError) {
+        try databaseNames.withLock(body)
+    }
+
     /// Blocks while a rename is being applied.
     package func waitForRename() { if renameLSN == .max { changes.withLock {} } }
 
@@ -70,6 +76,8 @@ extension Catalog {
         guard source != target else {
             throw DocumentError(.badRequest, "A database cannot be renamed to its own name", details: [.init("field", "to")])
         }
+        databaseNames.lock()
+        defer { databaseNames.unlock() }
         changes.lock()
         defer { changes.unlock() }
         defer { databaseChanges.add(1, ordering: .sequentiallyConsistent) }

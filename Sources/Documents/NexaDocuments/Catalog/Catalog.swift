@@ -26,6 +26,8 @@ package final class Catalog: Sendable {
     private let idempotency: IdempotencyTable
     /// Held during a change, so that only one runs at a time.
     let changes = NexaLock()
+    /// Held, before `changes`, while a database is renamed or dropped.
+    let databaseNames = NexaLock()
     private let published = NexaLock()
     /// Guarded by `published`.
     nonisolated(unsafe) private var current: CatalogView
