@@ -22,8 +22,8 @@ sys.path.insert(0, str(ROOT / "Tests/scripts"))
 from requestgen.load import load  # noqa: E402
 
 #: They accept the field `database`, but concern the node or the connection.
-OF_THE_NODE = {"ALTER_USER", "BIND", "CHANGE_PASSWORD", "COMMIT", "COMPACT", "CREATE_USER", "DELETE_USER", "LEASE_SNAPSHOT",
-               "LIST_DATABASES", "UNSUBSCRIBE_CHANGES"}
+OF_THE_NODE = {"ALTER_USER", "BIND", "CHANGE_PASSWORD", "COMMIT", "COMPACT", "CREATE_USER", "DELETE_USER", "DETACH_ACCOUNTS",
+               "LEASE_SNAPSHOT", "LIST_DATABASES", "UNSUBSCRIBE_CHANGES"}
 
 
 def client(node):
