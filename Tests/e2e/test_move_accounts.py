@@ -108,6 +108,18 @@ def test_a_new_grant_in_a_moved_database_brings_the_account_there(sites: Sites) 
     assert users(b)["carol"] == {"depot": "read"} and accepts(b, username="carol", password="hers")
 
 
+def test_a_first_grant_does_not_take_over_an_account_of_the_same_name(sites: Sites) -> None:
+    a, b = sites()
+    move(a, b, **ROOT)
+    admin(a, wire.CREATE_USER, username="carol", password="of a", databases={"home": "read"})
+    admin(b, wire.CREATE_USER, username="carol", password="of b", databases={"shop": "read", "depot": "read"})
+    altered = ask(a, wire.ALTER_USER, username="carol", databases={"home": "read", "shop": "read"})
+    admin(a, wire.DELETE_USER, username="carol")
+    created = ask(a, wire.CREATE_USER, username="carol", password="of a", databases={"shop": "read"})
+    assert [accepts(b, username="carol", password=each) for each in ("of b", "of a")] == [True, False]
+    assert all(each.code == "CONFLICT" and "another account" in each.value["error"] for each in (altered, created))
+
+
 @pytest.mark.parametrize("change", [{"role": "admin"}, {"all_databases": True}])
 def test_an_account_with_copies_gets_no_rights_in_all_databases(sites: Sites, change: dict) -> None:
     a, b = sites()

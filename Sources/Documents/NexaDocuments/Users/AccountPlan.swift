@@ -91,7 +91,9 @@ package struct AccountPlan: Equatable, Sendable {
         let added: [AccountLink] = new.filter { !old.contains($0) }
         let setsGrants: Bool = edit.setsGrants || before?.databases != after.databases
         let regranted: [AccountLink] = setsGrants ? (old + added).filter(\.carriesGrants) : []
-        for link in regranted where after.hasGrants(in: link.database) { addGrants(of: after, isNew: before == nil, to: link) }
+        for link in regranted where after.hasGrants(in: link.database) {
+            addGrants(of: after, before == nil ? .creating : added.contains(link) ? .linking : .replacing, to: link)
+        }
         if !parts.isEmpty { add(.set(parts), of: after, replacing: before, to: old) }
         // A copy that was left there earlier has missed the changes since.
         add(.set(Set(AccountUpdate.Part.allCases)), of: after, replacing: before, to: added)
@@ -101,13 +103,13 @@ package struct AccountPlan: Equatable, Sendable {
         }
     }
 
-    private mutating func addGrants(of user: User, isNew: Bool, to link: AccountLink) {
+    private mutating func addGrants(of user: User, _ granting: AccountUpdate.Granting, to link: AccountLink) {
         var copy: User = user.copy(for: link.database)
         let grants: [(key: String, value: Role)] = copy.databases.sorted { $0.key < $1.key }
         for start in stride(from: 0, to: grants.count, by: Self.grantCountMax) {
             copy.databases = Dictionary(
                 uniqueKeysWithValues: grants[start...].prefix(Self.grantCountMax).map { ($0.key, $0.value) })
-            add(.grant(start > 0 ? .adding : isNew ? .creating : .replacing), of: copy, to: [link])
+            add(.grant(start > 0 ? .adding : granting), of: copy, to: [link])
         }
     }
 

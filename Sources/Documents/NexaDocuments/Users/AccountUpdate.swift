@@ -31,6 +31,8 @@ package struct AccountUpdate: Equatable, Sendable {
     enum Granting: String, Sendable {
         /// The account is new, so a copy is what a failed attempt has left.
         case creating
+        /// The account has had no grant in the database, so no move has merged it with another.
+        case linking
         case replacing
         /// The grants that did not fit the previous update.
         case adding
@@ -94,6 +96,7 @@ package struct AccountUpdate: Equatable, Sendable {
             if link.isHolder { try checkSeparate(user, in: link.database) }
             return user
         }
+        guard !wouldTakeOver(user, in: view) else { throw Self.namesake(user.name) }
         guard user.changedAt <= stamp else { throw Self.overtaken(user.name) }
         switch action {
         case .remove where user.createdAt == account.createdAt: return nil
@@ -111,6 +114,14 @@ package struct AccountUpdate: Equatable, Sendable {
         return stamped(user)
     }
 
+    /// Whether a first grant meets another account, which the next update would give the sender's
+    /// password. What a failed creation has left has grants only in databases that have moved.
+    private func wouldTakeOver(_ user: User, in view: CatalogView) -> Bool {
+        guard user.createdAt != account.createdAt else { return false }
+        if action == .grant(.creating) { return user.grantedDatabases.contains { view.placement(of: $0) == nil } }
+        return action == .grant(.linking)
+    }
+
     /// The owner of the database has an account of the same name that is no copy, which an update
     /// cannot change. Throws if that would leave the update without effect on the database.
     private func checkSeparate(_ user: User, in database: String) throws(DocumentError) {
@@ -122,15 +133,18 @@ package struct AccountUpdate: Equatable, Sendable {
             isDone =
                 (!parts.contains(.password) || user.passwordChangedAt ?? 0 > passwordSince)
                 && (!parts.contains(.role) || account.role.covers(user.role))
-        case .grant(let granting): isDone = granting != .replacing || account.databases[database]?.covers(user.role) == true
+        case .grant(.creating), .grant(.adding): isDone = true
+        case .grant(.linking), .grant(.replacing): isDone = account.databases[database]?.covers(user.role) == true
         }
         guard !isDone else { return }
+        if user.isRestricted || user.role == .replication { throw Self.namesake(user.name) }
         throw DocumentError(
-            .conflict,
-            user.isRestricted || user.role == .replication
-                ? "another account there is named '\(user.name)'"
-                : "'\(user.name)' is a separate account there, with access to all databases: change it there first",
+            .conflict, "'\(user.name)' is a separate account there, with access to all databases: change it there first",
             details: [.init("reason", "separate")])
+    }
+
+    private static func namesake(_ name: String) -> DocumentError {
+        DocumentError(.conflict, "another account there is named '\(name)'", details: [.init("reason", "separate")])
     }
 
     private func stamped(_ user: User) -> User {
