@@ -216,6 +216,17 @@ def test_an_account_stays_linked_when_its_grants_follow_a_rename(sites: Sites) -
     assert users(b) == {}
 
 
+def test_an_account_stays_linked_when_its_database_is_dropped(sites: Sites) -> None:
+    a, b = sites()
+    admin(a, wire.ALTER_USER, username="bob", databases={"shop": "write", "home": "write"})
+    move(a, b, **ROOT)
+    admin(b, wire.DROP_DATABASE, database="shop")
+    admin(b, wire.CHANGE_PASSWORD, username="bob", new_password="another")
+    assert accepts(a, username="bob", password="another")
+    admin(b, wire.DELETE_USER, username="bob")
+    assert users(a) == {}
+
+
 @pytest.mark.parametrize("ending", ["release", "abort"])
 def test_an_account_that_is_removed_during_the_cutover_does_not_arrive(sites: Sites, ending: str) -> None:
     a, b = sites(2, "--auth", "off")

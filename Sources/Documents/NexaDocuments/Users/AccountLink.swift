@@ -32,7 +32,7 @@ package struct AccountLink: Equatable, Sendable {
     }
 }
 
-/// What an account keeps of a link when the redirect is forgotten, or its grants follow a rename.
+/// What an account keeps of a link when the redirect is forgotten, or a drop or rename takes its grants.
 struct KeptLink: Equatable, MoveRecord {
     let secret: String
     var generation: UInt64 = 0

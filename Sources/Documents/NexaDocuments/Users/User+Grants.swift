@@ -61,9 +61,10 @@ extension DatabaseChange {
             user.replaceGrants(in: name, by: [:])
             if case .follow(let target) = effect {
                 for (key, role) in grants { user.databases[target + key.dropFirst(name.count)] = role }
-                // The placement stays with the old name, and with it the way to the account's copies.
-                if let secret { user.keptLinks[name] = KeptLink(secret: secret) }
             }
+            // The placement stays with the old name, and with it the way to the account's copies. A link
+            // without a secret only refuses changes, which a dropped database does not justify.
+            if let secret, !secret.isEmpty || effect != .end { user.keptLinks[name] = KeptLink(secret: secret) }
             changed.append(user)
         }
         catalog.putUsers(changed, to: batch)

@@ -7,7 +7,7 @@ import NexaSystem
 /// Each `OwnedKind` adds to the record what its fate asks for. The view then takes the record as
 /// a follower does, so a kind has nothing else to update.
 struct DatabaseChange {
-    enum Effect {
+    enum Effect: Equatable {
         case end
         /// To this name. Unless the change is a swap, no database has it.
         case follow(to: String)
