@@ -242,6 +242,25 @@ def test_an_account_that_is_removed_during_the_cutover_does_not_arrive(sites: Si
     assert list(users(b)) == (["eve"] if ending == "release" else [])
 
 
+@pytest.mark.parametrize(("ending", "place"), [(None, 2), ("drop", 0), ("drop", 1), ("rename", 2)])
+def test_a_former_owner_keeps_its_history_from_the_users_of_a_successor(sites: Sites, ending: str | None, place: int) -> None:
+    nodes = a, b, c = sites(3)
+    token = admin(a, wire.SUBSCRIBE_CHANGES, database="shop")["resume_token"]
+    admin(a, wire.CREATE, **ORDERS, data={"secret": 1})
+    move(a, b, **ROOT)
+    if ending == "drop":
+        admin(b, wire.DROP_DATABASE, database="shop")
+    elif ending == "rename":
+        admin(b, wire.RENAME_DATABASE, database="shop", to="store")
+    admin(b, wire.CREATE, **ORDERS, data={})
+    move(b, c, **ROOT)
+    admin(nodes[place], wire.CREATE_USER, username="eve", password=PASSWORD, databases={"shop": "read"})
+    with log_in(a, "eve") as eve:
+        assert eve.ask(wire.SUBSCRIBE_CHANGES, {"database": "shop", "resume_after": token}).code == ("TOKEN_LOST" if ending else None)
+        assert ending or eve.recv().value["fullDocument"]["secret"] == 1
+    assert ask(a, wire.SUBSCRIBE_CHANGES, database="shop", resume_after=token).code is None
+
+
 def test_changes_on_both_clusters_at_once_leave_one_password(sites: Sites) -> None:
     nodes = sites()
     move(*nodes, **ROOT)

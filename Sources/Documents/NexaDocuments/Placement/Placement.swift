@@ -20,6 +20,9 @@ package struct Placement: Equatable, Sendable {
     package var lineage: String
     /// The addresses of the former owners, oldest first. Empty for a generation whose history is lost.
     package var formerOwners: [[String]] = []
+    /// The generations before it had a database that has since lost the name. At most `generation`.
+    /// A former owner learns it with the next change of an account, before that can open its WAL.
+    package var firstGeneration: UInt64 = 0
     /// The fencing token of movers. It grows with each begin and abort, and moves with the database.
     package var ticket: UInt64 = 0
     /// The first ticket of the current move.
@@ -102,6 +105,15 @@ package struct Placement: Equatable, Sendable {
         throw placement.servesReads ? unknownGeneration : placement.redirect(database)
     }
 
+    /// Throws TOKEN_LOST if the changes of `generation` are those of an earlier database of the name.
+    package func checkTenancy(of database: String, generation: UInt64) throws(DocumentError) {
+        guard generation < firstGeneration else { return }
+        throw DocumentError(
+            .tokenLost,
+            "The token precedes the drop or rename of an earlier database '\(database)', whose changes the rights for this "
+                + "one do not cover: read the data again")
+    }
+
     package static var lostHistory: DocumentError {
         DocumentError(.tokenLost, "The changes after the token were on a cluster that was lost or restored: read the data again")
     }
@@ -151,7 +163,8 @@ extension Placement {
             "began_at": .int(beganAt), "detached": detached.moveValue,
         ]
         let base: [MessagePackValue.Entry] = revisionBase.map { [.init("revision_base", .uint($0.value))] } ?? []
-        return .map((map.mapValue ?? []) + base + history.entries)
+        let first: [MessagePackValue.Entry] = firstGeneration > 0 ? [.init("first_generation", .uint(firstGeneration))] : []
+        return .map((map.mapValue ?? []) + base + first + history.entries)
     }
 
     package init(_ fields: MoveFields) throws(DocumentError) {
@@ -163,6 +176,7 @@ extension Placement {
         for each in try fields.array("owned").map(MoveFields.init) {
             owned[try each.number("generation")] = try each.number("lsn")
         }
+        if fields.has("first_generation") { firstGeneration = min(try fields.number("first_generation"), generation) }
         if fields.has("detached") { detached = try fields.value("detached") }
         if fields.has("began_at") { beganAt = try fields.read("began_at", \.intValue) }
         if fields.has("shared_secret") { sharedSecret = try fields.text("shared_secret") }

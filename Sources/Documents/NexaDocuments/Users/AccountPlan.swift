@@ -46,6 +46,9 @@ package struct AccountPlan: Equatable, Sendable {
     private static let grantCountMax: Int = 16
 
     package private(set) var deliveries: [Delivery] = []
+    /// `Placement.firstGeneration` by the secret of a link. It may grow while the plan is carried out,
+    /// so it is no part of a delivery.
+    package private(set) var firstGenerations: [String: UInt64] = [:]
     /// That of the first update. Each later one has a greater stamp.
     let stamp: Int64
     private(set) var lastStamp: Int64
@@ -56,6 +59,7 @@ package struct AccountPlan: Equatable, Sendable {
         guard before?.isDetached != true else { return }
         try add(edit, from: before, to: after, in: view)
         try checkSecrets(edit.name)
+        addFirstGenerations(in: view)
     }
 
     /// Passes on an update that has arrived through `link` from a cluster at `generation`. It goes on
@@ -71,6 +75,7 @@ package struct AccountPlan: Equatable, Sendable {
         }
         deliveries = links.filter { !$0.clusters.isEmpty }.map { Delivery(update: update, link: $0) }
         try checkSecrets(update.account.name)
+        addFirstGenerations(in: view)
     }
 
     private mutating func add(_ edit: AccountEdit, from before: User?, to after: User?, in view: CatalogView)
@@ -120,6 +125,12 @@ package struct AccountPlan: Equatable, Sendable {
         if !deliveries.isEmpty { lastStamp += 1 }
         let update = AccountUpdate(action, of: user, replacing: before, stamp: lastStamp)
         deliveries += links.map { Delivery(update: update, link: $0) }
+    }
+
+    private mutating func addFirstGenerations(in view: CatalogView) {
+        for placement in deliveries.compactMap({ view.placement(of: $0.link.database) }) {
+            firstGenerations[placement.sharedSecret] = placement.firstGeneration
+        }
     }
 
     private func checkSecrets(_ name: String) throws(DocumentError) {

@@ -73,6 +73,15 @@ extension Catalog {
         return result == before.users[name] ? before.lsn : try store([name: result], .disk)
     }
 
+    /// Takes the `Placement.firstGeneration` that has arrived through `link`. An import has its source's.
+    package func noteFirstGeneration(_ generation: UInt64, through link: AccountLink) throws(DocumentError) {
+        try changePlacement(of: link.database) { current, _ in
+            guard var next = current, next.phase == .released, next.sharedSecret == link.secret else { return current }
+            next.firstGeneration = max(next.firstGeneration, min(generation, next.generation))
+            return next
+        }
+    }
+
     /// From now on the changes of an account stay on this cluster.
     package func detachUser(_ name: String) throws(DocumentError) -> (message: String, lsn: LSN) {
         changes.lock()

@@ -53,6 +53,10 @@ struct AccountCopyCommands: RequestHandler {
         guard update.account.name == name, path.count < Self.pathCountMax else {
             throw Self.bad("change", "An update names one account, and passes at most \(Self.pathCountMax) clusters")
         }
+        // Also where the update began: the owner passes it back before that leader commits it.
+        if change.has("first_generation") {
+            try catalog.noteFirstGeneration(try change.number("first_generation"), through: link)
+        }
         if path.contains(courier.id) { return Reply(["settled": true], at: view.lsn) }
         let isSettled: Bool = view.users[name].map { update.changesWhole($0, through: link) } ?? false
         let plan = try AccountPlan(relaying: update, through: link, from: try change.number("generation"), in: view)

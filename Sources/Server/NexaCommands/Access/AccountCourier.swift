@@ -175,6 +175,7 @@ final class AccountErrand: Sendable {
         let change: MessagePackValue = [
             "update": delivery.update.value, "generation": .uint(delivery.link.generation), "path": path.moveValue,
             "time_ms": .uint(left - min(left, Self.reserveMilliseconds)),
+            "first_generation": .uint(plan.firstGenerations[delivery.link.secret] ?? 0),
         ]
         return ["database": .string(delivery.link.database), "secret": .string(delivery.link.secret), "change": change]
     }

@@ -1,6 +1,7 @@
 import NexaDocumentModel
 import NexaStorage
 import NexaSystem
+import NexaWire
 
 /// The drop, rename or swap of a database while its record is built, under `Catalog.changes`.
 ///
@@ -110,6 +111,10 @@ struct DatabaseChange {
     }
 
     private func addEnd() {
+        if !isOfCopy, var placement = view.placement(of: name), placement.firstGeneration < placement.generation {
+            placement.firstGeneration = placement.generation
+            catalog.put(CatalogRecord.key(.placement, name.utf8), placement.value.encoded(), to: batch)
+        }
         // Below 2.0, a leader may create a successor that takes the same lineage for its id.
         let isUnique: Bool = view.placement(of: name) == nil || catalog.clusterVersion.stored >= .release20
         let id: String? = isUnique ? entry.id.text : nil

@@ -189,6 +189,7 @@ struct SubscriptionCommands {
         // Read after the position, so that no stream begins beyond a release without noticing it.
         let placement: Placement? = database.flatMap(catalog.view.placement)
         if let token {
+            if let tenancy { try placement?.checkTenancy(of: tenancy.database, generation: token.generation) }
             try Placement.checkHistory(placement, of: database ?? "", generation: token.generation)
         } else if let placement, let database {
             guard placement.servesReads else { throw placement.redirect(database) }
