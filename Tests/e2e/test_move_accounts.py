@@ -195,6 +195,21 @@ def test_an_account_without_grants_is_changed_on_the_owner_first(sites: Sites) -
             admin(node, kind, username="all", **fields)
 
 
+def test_an_account_without_grants_changes_no_restricted_namesake(sites: Sites) -> None:
+    a, b = sites()
+    move(a, b, **ROOT)
+    admin(a, wire.CREATE_USER, username="ann", password=PASSWORD, role="read")
+    admin(b, wire.CREATE_USER, username="ann", password="of b", role="write", databases={"shop": "write", "depot": "write"})
+    with log_in(a, "ann") as ann:
+        assert ann.ask(wire.CHANGE_PASSWORD, {"username": "ann", "new_password": "of a"}).code == "CONFLICT"
+    for databases in ({"shop": "read"}, {"home": "read"}):
+        assert ask(a, wire.ALTER_USER, username="ann", databases=databases).code == "CONFLICT"
+    assert ask(a, wire.DELETE_USER, username="ann").code == "CONFLICT"
+    assert users(b)["ann"] == {"shop": "write", "depot": "write"} and accepts(b, username="ann", password="of b")
+    for node in (b, a):
+        admin(node, wire.DELETE_USER, username="ann")
+
+
 def test_a_forgotten_redirect_ends_the_grants_and_keeps_the_account_linked(sites: Sites) -> None:
     a, b = sites()
     move(a, b, **ROOT)

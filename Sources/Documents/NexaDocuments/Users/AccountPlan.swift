@@ -97,14 +97,14 @@ package struct AccountPlan: Equatable, Sendable {
         let setsGrants: Bool = edit.setsGrants || before?.databases != after.databases
         let regranted: [AccountLink] = setsGrants ? (old + added).filter(\.carriesGrants) : []
         for link in regranted where after.hasGrants(in: link.database) {
-            addGrants(of: after, before == nil ? .creating : added.contains(link) ? .linking : .replacing, to: link)
+            addGrants(of: after, before.map { $0.hasGrants(in: link.database) ? .replacing : .linking } ?? .creating, to: link)
         }
         if !parts.isEmpty { add(.set(parts), of: after, replacing: before, to: old) }
         // A copy that was left there earlier has missed the changes since.
         add(.set(Set(AccountUpdate.Part.allCases)), of: after, replacing: before, to: added)
         for link in regranted where !after.hasGrants(in: link.database) {
             guard let before, before.hasGrants(in: link.database) || !before.isRestricted else { continue }
-            add(.grant(.replacing), of: after.copy(for: link.database), to: [link])
+            add(.grant(.replacing), of: after.copy(for: link.database), replacing: before, to: [link])
         }
     }
 

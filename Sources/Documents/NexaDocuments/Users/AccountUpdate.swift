@@ -51,10 +51,13 @@ package struct AccountUpdate: Equatable, Sendable {
     let stamp: Int64
     /// When the sender's account got the password that is replaced.
     private let passwordSince: Int64
+    /// The sender's account has had no grants, so no move has merged it with a namesake.
+    private let isSeparate: Bool
 
     init(_ action: Action, of user: User, replacing before: User?, stamp: Int64) {
         (self.action, self.stamp) = (action, stamp)
         passwordSince = before.map { $0.passwordChangedAt ?? $0.createdAt } ?? 0
+        isSeparate = !(before ?? user).isRestricted
         var account = User(name: user.name, role: .read, passwordHash: "", createdAt: user.createdAt)
         var parts: Set<Part> = []
         if case .set(let given) = action { parts = given }
@@ -72,8 +75,8 @@ package struct AccountUpdate: Equatable, Sendable {
     /// Whether it concerns `present` in all its databases, and not only in that of `link`.
     package func changesWhole(_ present: User, through link: AccountLink) -> Bool {
         switch action {
-        case .remove: present.isLinked(through: link, to: account) && present.createdAt == account.createdAt
-        case .set: present.isLinked(through: link, to: account)
+        case .remove: reaches(present, through: link) && present.createdAt == account.createdAt
+        case .set: reaches(present, through: link)
         case .grant: false
         }
     }
@@ -92,7 +95,7 @@ package struct AccountUpdate: Equatable, Sendable {
             return stamped(account)
         }
         let takesGrants: Bool = concernsGrants && user.isRestricted && user.createdAt == account.createdAt
-        guard takesGrants || user.isLinked(through: link, to: account) else {
+        guard takesGrants || reaches(user, through: link) else {
             if link.isHolder { try checkSeparate(user, in: link.database) }
             return user
         }
@@ -114,6 +117,10 @@ package struct AccountUpdate: Equatable, Sendable {
         return stamped(user)
     }
 
+    private func reaches(_ user: User, through link: AccountLink) -> Bool {
+        user.isLinked(through: link, to: account) && (!isSeparate || user.createdAt == account.createdAt)
+    }
+
     /// Whether a first grant meets another account, which the next update would give the sender's
     /// password. What a failed creation has left has grants only in databases that have moved.
     private func wouldTakeOver(_ user: User, in view: CatalogView) -> Bool {
@@ -125,9 +132,10 @@ package struct AccountUpdate: Equatable, Sendable {
     /// The owner of the database has an account of the same name that is no copy, which an update
     /// cannot change. Throws if that would leave the update without effect on the database.
     private func checkSeparate(_ user: User, in database: String) throws(DocumentError) {
+        let hasAccess: Bool = user.isRestricted ? user.hasGrants(in: database) : user.role != .replication
         let isDone: Bool
         switch action {
-        case _ where user.isRestricted || user.role == .replication: isDone = account.databases.isEmpty
+        case _ where !hasAccess: isDone = account.databases.isEmpty
         case .remove: isDone = false
         case .set(let parts):
             isDone =
@@ -137,9 +145,10 @@ package struct AccountUpdate: Equatable, Sendable {
         case .grant(.linking), .grant(.replacing): isDone = account.databases[database]?.covers(user.role) == true
         }
         guard !isDone else { return }
-        if user.isRestricted || user.role == .replication { throw Self.namesake(user.name) }
+        guard hasAccess else { throw Self.namesake(user.name) }
+        let access: String = user.isRestricted ? "the database" : "all databases"
         throw DocumentError(
-            .conflict, "'\(user.name)' is a separate account there, with access to all databases: change it there first",
+            .conflict, "'\(user.name)' is a separate account there, with access to \(access): change it there first",
             details: [.init("reason", "separate")])
     }
 
@@ -179,7 +188,7 @@ extension AccountUpdate: MoveRecord {
             }
         return [
             "action": .string(name), "parts": parts.moveValue, "account": account.value, "stamp": .int(stamp),
-            "password_since": .int(passwordSince),
+            "password_since": .int(passwordSince), "separate": .bool(isSeparate),
         ]
     }
 
@@ -193,7 +202,7 @@ extension AccountUpdate: MoveRecord {
         let user: User = try fields.value("account")
         // A stamp leaves room for those that follow it.
         let stamp: Int64 = try fields.read("stamp") { $0.intValue.flatMap { (1..<1 << 60).contains($0) ? $0 : nil } }
-        self.action = action
+        (self.action, isSeparate) = (action, fields.flag("separate"))
         (self.stamp, passwordSince) = (stamp, try fields.read("password_since", \.intValue))
         account = AccountUpdate(action, of: user, replacing: nil, stamp: stamp).account
         // A login with an empty hash is taken for that of a member.
