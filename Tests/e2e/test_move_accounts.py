@@ -242,6 +242,17 @@ def test_an_account_stays_linked_when_its_database_is_dropped(sites: Sites) -> N
     assert users(a) == {}
 
 
+def test_a_former_owners_grant_in_a_dropped_database_does_not_open_its_successor(sites: Sites) -> None:
+    a, b = sites()
+    move(a, b, **ROOT)
+    admin(b, wire.DROP_DATABASE, database="shop")
+    assert ask(a, wire.ALTER_USER, username="bob", databases={"shop": "write", "home": "read"}).code == "CONFLICT"
+    assert users(b) == {"bob": {}}
+    admin(b, wire.ALTER_USER, username="bob", databases={"shop": "read"})
+    admin(a, wire.ALTER_USER, username="bob", databases={"shop": "write", "home": "read"})
+    assert users(b) == {"bob": {"shop": "write"}}
+
+
 @pytest.mark.parametrize("ending", ["release", "abort"])
 def test_an_account_that_is_removed_during_the_cutover_does_not_arrive(sites: Sites, ending: str) -> None:
     a, b = sites(2, "--auth", "off")

@@ -100,6 +100,12 @@ package struct AccountUpdate: Equatable, Sendable {
             return user
         }
         guard !wouldTakeOver(user, in: view) else { throw Self.namesake(user.name) }
+        guard !wouldRenewGrants(of: user, through: link) else {
+            throw DocumentError(
+                .conflict,
+                "the grants of '\(user.name)' have ended there with a drop or rename: leave them out, or give them there",
+                details: [.init("reason", "separate")])
+        }
         guard user.changedAt <= stamp else { throw Self.overtaken(user.name) }
         switch action {
         case .remove where user.createdAt == account.createdAt: return nil
@@ -119,6 +125,12 @@ package struct AccountUpdate: Equatable, Sendable {
 
     private func reaches(_ user: User, through link: AccountLink) -> Bool {
         user.isLinked(through: link, to: account) && (!isSeparate || user.createdAt == account.createdAt)
+    }
+
+    /// Whether the sender still has grants that have ended here, and would open a successor.
+    private func wouldRenewGrants(of user: User, through link: AccountLink) -> Bool {
+        action == .grant(.replacing) && !account.databases.isEmpty && link.carriesGrants
+            && user.keptLinks[link.database]?.secret == link.secret && !user.hasGrants(in: link.database)
     }
 
     /// Whether a first grant meets another account, which the next update would give the sender's
