@@ -104,6 +104,39 @@ def test_a_database_takes_its_share_of_the_temporary_space_from_idle_cursors(mak
         wait_until(lambda: metric(node, 'nexadb_database_temporary_bytes{database="greedy"}') < 50 << 20, "the end of one cursor")
 
 
+def test_a_database_takes_its_share_of_the_transactions(make_node: MakeNode) -> None:
+    """The last 4 of 8 are shared."""
+    node = make_node("node", "--max-transactions", "8").start()
+    with connect(node, "greedy") as greedy, connect(node, "modest") as modest:
+        for link in (greedy, modest):
+            link.ok(wire.CREATE, collection="c", data={})
+        for number in range(8):
+            greedy.ok(wire.BEGIN, txn=number)
+            greedy.ok(wire.CREATE, txn=number, collection="c", data={})
+        assert [modest.ask(wire.BEGIN, {"txn": number}).code for number in range(3)] == [None, None, "OVERLOADED"]
+        assert greedy.ask(wire.BEGIN, {"txn": 8}).code == "OVERLOADED"
+        codes = [greedy.ask(wire.COMMIT, {"txn": number}).code for number in range(8)]
+        assert (codes.count(None), codes.count("TRANSACTION_LOST")) == (6, 2)
+        assert greedy.ok(wire.COUNT, collection="c")["count"] == 1 + 6
+        for number in range(2):
+            modest.ok(wire.COMMIT, txn=number)
+
+
+def test_a_database_takes_its_share_of_the_change_streams(make_node: MakeNode) -> None:
+    def subscribe(link: wire.Wire, database: str, number: int) -> str | None:
+        return link.ask(wire.SUBSCRIBE_CHANGES, {"database": database, "collection": "c"}, request_id=number).code
+
+    node = make_node("node", "--max-node-subscriptions", "4").start()
+    with connect(node, "greedy") as greedy, connect(node, "modest") as modest:
+        for link in (greedy, modest):
+            link.ok(wire.CREATE, collection="c", data={})
+        assert [subscribe(greedy, "greedy", number) for number in range(1, 6)] == [None] * 4 + ["OVERLOADED"]
+        assert [subscribe(modest, "modest", number) for number in range(1, 4)] == [None, None, "OVERLOADED"]
+        assert [greedy.recv().code for _ in range(2)] == ["OVERLOADED"] * 2
+        assert subscribe(greedy, "greedy", 6) == "OVERLOADED"
+        assert metric(node, "nexadb_subscriptions") == 4
+
+
 def test_sequential_http_requests_need_one_connection_on_any_event_loop(make_node: MakeNode) -> None:
     node = make_node("node", "--http-port", "0", "--threads", "4").start()
     with secure(node) as admin:

@@ -13,7 +13,7 @@ package final class TransactionManager: Sendable {
     package let timeout: TimeLimit
     package let readByteCountMax: Int
     let writeByteCountMax: Int
-    private let openCountMax: Int
+    package let openCountMax: Int
     private let open: Atomic<Int> = Atomic(0)
     private let committed: Atomic<Int> = Atomic(0)
     private let conflicts: Atomic<Int> = Atomic(0)

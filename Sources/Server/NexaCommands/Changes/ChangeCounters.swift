@@ -22,11 +22,20 @@ package enum SubscriptionEnd: String, CaseIterable, Sendable {
 }
 
 package final class ChangeCounters: Sendable {
+    /// A subscription that has been admitted.
+    package struct Place {
+        fileprivate let id: UInt64
+        fileprivate let tenant: Tenant
+        fileprivate let byteCount: Int
+    }
+
     /// WAL files that subscriptions keep open between their turns.
     private static let fileCountMax: Int = 128
     private static let loanStepByteCount: Int = 1 << 20
 
     package let subscriptionCount = Atomic<Int>(0)
+    private let shares = TenantShares()
+    private let lastID = Atomic<UInt64>(0)
     private let fileCount = Atomic<Int>(0)
     private let byteCountMax: Int
     private let lend: @Sendable (Int) -> Void
@@ -38,11 +47,21 @@ package final class ChangeCounters: Sendable {
 
     package var memoryByteCount: Int { byteCount.withLock { $0 } }
 
-    /// Counts one more subscription of this size, or throws OVERLOADED.
-    package func admit(byteCount added: Int, countMax: Int) throws(DocumentError) {
+    /// Counts one more subscription of this size, or throws OVERLOADED. At a limit it displaces those
+    /// of a tenant that has more, which count until their `revoke` has reached their event loops.
+    package func admit(
+        byteCount added: Int, of tenant: Tenant, countMax: Int, revoke: @escaping @Sendable () -> Void
+    ) throws(DocumentError) -> Place {
+        let place = Place(id: lastID.add(1, ordering: .relaxed).newValue, tenant: tenant, byteCount: added)
         let (count, total): (Int, Int) = (subscriptionCount.add(1, ordering: .relaxed).newValue, charge(added))
-        guard count > countMax || total > byteCountMax else { return }
-        leave(byteCount: added)
+        let hasRoom: Bool =
+            total > byteCountMax
+            ? shares.reclaim(added, by: .byteCount, for: tenant) : count <= countMax || shares.reclaim(1, by: .count, for: tenant)
+        if hasRoom {
+            shares.add(place.id, of: tenant, byteCount: added, revoke: revoke)
+            return place
+        }
+        leave(place)
         throw DocumentError(
             .overloaded,
             count > countMax
@@ -50,9 +69,10 @@ package final class ChangeCounters: Sendable {
                 : "The subscriptions of this node and their filters would use more than \(byteCountMax >> 20) MiB (memory)")
     }
 
-    package func leave(byteCount: Int) {
+    package func leave(_ place: Place) {
+        shares.remove(place.id, of: place.tenant)
         subscriptionCount.subtract(1, ordering: .relaxed)
-        _ = charge(-byteCount)
+        _ = charge(-place.byteCount)
     }
 
     private func charge(_ added: Int) -> Int {

@@ -17,8 +17,7 @@ package final class ChangeSubscription {
     package let route: ChangeRoute
     /// The filter of a live query, as in the request.
     package let liveFilter: [UInt8]
-    /// What it is charged in `ChangeCounters`.
-    package let byteCount: Int
+    package let place: ChangeCounters.Place
     /// Exists while it is catching up.
     package var catchUp: CatchUp?
     /// A live query has had to give up a sort of its matches, and reads the rest in key order.
@@ -32,8 +31,7 @@ package final class ChangeSubscription {
 
     package init(
         number: UInt64, requestID: UInt32?, _ request: SubscriptionRequest, route: ChangeRoute, session: Session,
-        node: NodeContext,
-        now: UInt64
+        place: ChangeCounters.Place, node: NodeContext, now: UInt64
     ) {
         machine = SubscriptionMachine(
             request.position, trust: request.trust, heartbeatMilliseconds: request.heartbeatMilliseconds.map { UInt64($0) },
@@ -44,7 +42,7 @@ package final class ChangeSubscription {
             request.selector, format, showsBeforeImages: request.showsBeforeImages, requestID: requestID,
             visibility: session.visibility,
             compresses: session.features.contains(.lz4), frameByteCountMax: node.limits.frameByteCountMax)
-        (self.route, liveFilter, byteCount) = (route, request.liveFilter, request.byteCount)
+        (self.route, liveFilter, self.place) = (route, request.liveFilter, place)
         writer.tenancy.withLock { $0 = request.tenancy }
     }
 

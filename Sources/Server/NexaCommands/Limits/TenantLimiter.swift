@@ -9,6 +9,8 @@ package final class TenantLimiter: Sendable {
     let replicationState: ReplicationState
     let storage: StorageMeters
     let holdings: TenantHoldings
+    /// Those that began while `max-transactions` was half used.
+    let transactionShares = TenantShares()
     private let catalog: Catalog
     private let usage = TenantUsage()
 
@@ -34,6 +36,15 @@ package final class TenantLimiter: Sendable {
     func limit(_ kind: TenantLimits.Kind, of database: String) -> TenantLimit? {
         guard let entry = catalog.view.database(database), let value = entry.limits[kind] else { return nil }
         return TenantLimit(tenant: .database(entry.id), name: database, kind: kind, value: value)
+    }
+
+    /// Whom a request that needs no right in `database` is charged to. So that nobody uses up another's
+    /// share, a database that the user cannot see is treated like one that does not exist.
+    package func tenant(of session: Session, in database: String?) -> Tenant {
+        guard let database, session.visibility.shows(database), let id = catalog.view.database(database)?.id else {
+            return .user(session.principal?.user.name ?? "")
+        }
+        return .database(id)
     }
 
     /// A connection counts for a database only from its first authorized request there, so that

@@ -53,6 +53,7 @@ final class ChangePump {
         let node: NodeContext = loop.node
         if requestID == nil { remove { $0.requestID == nil } }
         let lease: TenantUsage.Lease?
+        let place: ChangeCounters.Place
         do throws(DocumentError) {
             guard case let countMax = node.configuration.subscriptionCountMax, subscriptions.count < countMax else {
                 throw DocumentError(
@@ -60,13 +61,18 @@ final class ChangePump {
                     "A connection has at most \(node.configuration.subscriptionCountMax) subscriptions (max-subscriptions)")
             }
             lease = try node.tenants.takeStream(connection.session, in: request.database)
-            try feed.counters.admit(byteCount: request.byteCount, countMax: node.configuration.nodeSubscriptionCountMax)
+            place = try feed.counters.admit(
+                byteCount: request.byteCount, of: node.tenants.tenant(of: connection.session, in: request.database),
+                countMax: node.configuration.nodeSubscriptionCountMax
+            ) { [home = TaskHome(handler: connection, loop: loop), number = nextNumber] in
+                home.eventLoop.execute { home.handler.value.changes?.displace(number) }
+            }
         } catch {
             return connection.refuse(error, requestID: requestID)
         }
         let subscription = ChangeSubscription(
             number: nextNumber, requestID: requestID, request, route: feed.join(request.selector.interest, on: loop.port),
-            session: connection.session, node: node, now: loop.now)
+            session: connection.session, place: place, node: node, now: loop.now)
         subscription.route.listeners[ObjectIdentifier(subscription)] = { [self] in
             subscription.machine.wake()
             loop.changes.schedule(self)
@@ -113,13 +119,23 @@ final class ChangePump {
             (subscription.claim, subscription.lease) = (nil, nil)
             subscription.route.listeners[ObjectIdentifier(subscription)] = nil
             feed.leave(subscription.route)
-            feed.counters.leave(byteCount: subscription.byteCount)
+            feed.counters.leave(subscription.place)
         }
         subscriptions.removeAll { $0.machine.state == .ended }
         return !named.isEmpty
     }
 
     func endAll(_ reason: SubscriptionEnd) { for subscription in subscriptions { end(subscription, reason) } }
+
+    /// Another tenant has taken its place.
+    private func displace(_ number: UInt64) {
+        guard let subscription = subscriptions.first(where: { $0.number == number }) else { return }
+        let message: String =
+            "The subscription was ended: its database or user had most of the node's subscriptions, "
+            + "and another needed room (max-node-subscriptions or memory)"
+        end(subscription, with: DocumentError(.overloaded, message))
+        connection.flushEvents()
+    }
 
     private func end(_ subscription: ChangeSubscription, _ reason: SubscriptionEnd) {
         feed.counters.count(reason)

@@ -35,14 +35,11 @@ struct LeaseCommand: RequestHandler {
         }
     }
 
-    /// The request needs no right in the database that it names. So that nobody uses up another's
-    /// leases, one that the user cannot see is treated like one that does not exist.
     private func holder(_ session: Session) -> SnapshotLeases.Holder {
         let (user, database): (String?, String) = (session.principal?.user.name, fields.requestedDatabase(session))
-        guard session.visibility.shows(database), let id = catalog.view.database(database)?.id else {
-            return SnapshotLeases.Holder(user: user, tenant: .user(user ?? ""), database: "")
-        }
-        return SnapshotLeases.Holder(user: user, tenant: .database(id), database: database)
+        let tenant: Tenant = executor.tenants.tenant(of: session, in: database)
+        guard case .database = tenant else { return SnapshotLeases.Holder(user: user, tenant: tenant, database: "") }
+        return SnapshotLeases.Holder(user: user, tenant: tenant, database: database)
     }
 
     private func lease(

@@ -61,11 +61,21 @@ struct TransactionCommands: RequestHandler {
                 if let token = options.snapshot { try share(token) } else {
                     try makeTransaction(atLeast: visible, isReadOnly: options.isReadOnly)
                 }
+            // Below half of the limit nobody has to give way, so nothing is spent on telling tenants apart.
+            let tenant: Tenant? = manager.openCount < manager.openCountMax / 2 ? nil : makeRoom(for: session)
             let open: OpenTransaction = try OpenTransaction(
                 transaction, id: id, leadership: leadership, retry: options.retry,
                 claimed: options.retry.isStarving || call.wait.claimOwner != nil ? targets : [], deadline: deadline, manager,
                 worker.store.memory
-            ) { [running] in running.remove(id) }
+            ) { [running, shares = executor.tenants.transactionShares] in
+                running.remove(id)
+                if let tenant { shares.remove(id, of: tenant) }
+            }
+            if let tenant {
+                executor.tenants.transactionShares.add(id, of: tenant) { [weak open] in
+                    open?.abort(Self.lost("its database or user had most of max-transactions, and another needed one"))
+                }
+            }
             let operation = RunningOperation(
                 id: id, kind: "TRANSACTION", user: session.principal?.user.name, client: table.client, open.context
             ) { [weak open] in
@@ -86,6 +96,18 @@ struct TransactionCommands: RequestHandler {
             executor.claims.release(id)
             throw error
         }
+    }
+
+    /// Returns the tenant of the session's transactions. At the limit, one of a tenant with more ends.
+    @inline(never)
+    private func makeRoom(for session: Session) -> Tenant {
+        let database: String =
+            session.database.isEmpty ? CatalogView.defaultDatabase : String(decoding: session.database, as: UTF8.self)
+        let tenant: Tenant = executor.tenants.tenant(of: session, in: database)
+        if manager.openCount >= manager.openCountMax {
+            _ = executor.tenants.transactionShares.reclaim(1, by: .count, for: tenant)
+        }
+        return tenant
     }
 
     private func share(_ token: SnapshotToken) throws(DocumentError) -> Transaction {
