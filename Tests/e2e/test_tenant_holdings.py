@@ -122,6 +122,27 @@ def test_a_database_takes_its_share_of_the_transactions(make_node: MakeNode) -> 
             modest.ok(wire.COMMIT, txn=number)
 
 
+def test_idle_transactions_leave_work_memory_to_other_databases(make_node: MakeNode) -> None:
+    """Three quarters of 80 MiB hold fewer than 60 transactions of more than 1 MiB."""
+    def write(link: wire.Wire, number: int) -> str | None:
+        link.ok(wire.BEGIN, txn=number)
+        response = link.ask(wire.CREATE, {"txn": number, "collection": "c", "data": {"pad": "x" * (1 << 20)}})
+        return response.code and response.value["cause"]
+
+    node = make_node("node", "--memory", "256MiB", "--durability", "os", "--transaction-timeout", "10m").start()
+    with connect(node, "greedy") as greedy, connect(node, "modest") as modest:
+        for link in (greedy, modest):
+            link.ok(wire.CREATE, collection="c", data={})
+        codes = [write(greedy, number) for number in range(80)]
+        assert [write(modest, number) for number in range(4)] == [None] * 4
+        assert set(codes) == {None, "OVERLOADED"} and 20 < codes.count(None) < 60
+        for number in range(10):
+            greedy.ok(wire.ABORT, txn=number)
+        for number in range(4):
+            modest.ok(wire.COMMIT, txn=number)
+        assert write(greedy, 80) is None
+
+
 def test_a_database_takes_its_share_of_the_change_streams(make_node: MakeNode) -> None:
     def subscribe(link: wire.Wire, database: str, number: int) -> str | None:
         return link.ask(wire.SUBSCRIBE_CHANGES, {"database": database, "collection": "c"}, request_id=number).code

@@ -106,7 +106,9 @@ def test_transactions_together_stay_within_work_memory(make_node):
         limit = link.ok(wire.LIST_OPERATIONS)["memory"]["limit_bytes"]
         transactions = [link.begin() for _ in range(limit // 4_000_000 + 1)]
         writes = (each.ask(wire.CREATE, collection="c", data={"pad": "x" * 4_000_000}, timeout_ms=500, **{"return": "id"}) for each in transactions)
-        assert next(each for each in writes if each.type == wire.ERROR).code in ("OVERLOADED", "TRANSACTION_TOO_LARGE")
+        refusal = next(each for each in writes if each.type == wire.ERROR)
+        # A transaction that may not keep its write is aborted, and names the cause.
+        assert refusal.value.get("cause", refusal.code) in ("OVERLOADED", "TRANSACTION_TOO_LARGE")
         link.put("c", "plain")
         for transaction in transactions:
             transaction.abort()

@@ -41,6 +41,8 @@ package final class OpenTransaction: Sendable {
     // Guarded by `lock`.
     nonisolated(unsafe) private var state: State
     nonisolated(unsafe) private var memory: MemoryReservation
+    /// Whom its work memory is charged to, and how much.
+    nonisolated(unsafe) private var charge: (database: String, byteCount: Int) = ("", 0)
 
     /// `deadline` is in `MonotonicClock`. `didEnd` is called once, when it stops being active.
     package init(
@@ -95,6 +97,15 @@ package final class OpenTransaction: Sendable {
                 "read keys", manager.readByteCountMax, "transaction-read-bytes", "read fewer documents, or make it read-only")
         }
         try memory.grow(to: written + read)
+        guard written + read > Self.allowanceByteCount, case let added = context.memoryByteCount - charge.byteCount, added > 0
+        else { return }
+        try manager.charge(added, to: charge.database, capacity: context.accountant.policy.capacity)
+        charge.byteCount += added
+    }
+
+    /// Its work memory is charged to the database of its first permitted statement.
+    package func noteStatement(in database: () -> String) {
+        lock.withLock { if charge.database.isEmpty, charge.byteCount == 0 { charge.database = database() } }
     }
 
     /// Ends an active transaction because of `cause`, which later requests report.
@@ -145,6 +156,7 @@ package final class OpenTransaction: Sendable {
             if case .committing = state, unlessCommitting { return nil }
             defer { state = .ended(error) }
             memory.shrink()
+            if charge.byteCount > 0 { manager.refund(charge.byteCount, to: charge.database) }
             context.finish()
             return state
         }

@@ -46,6 +46,7 @@ struct Statements: RequestHandler {
             defer { call.transaction = nil }
             try checkStatement(call.type, payload)
             try executor.admit(&call, payload, session, task, isStatement: true)
+            open.noteStatement { fields.databaseOfCollection(session) }
             if executor.membership.directory != nil { open.isPlaced.store(true, ordering: .relaxed) }
             return try executor.dispatch(&call, payload, &session, nil, output)
         }
