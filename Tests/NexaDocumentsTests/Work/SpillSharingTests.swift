@@ -56,6 +56,18 @@ struct SpillSharingTests {
         #expect(!first.isCancelled)
     }
 
+    @Test func onAFullDiskTheFilesOfARevokedRequestAreSpentOnce() throws {
+        let (slow, other, space) = (request(in: "a"), request(in: "b"), accountant.temporarySpace)
+        try slow.reserveTemporary(30)
+        for _ in 0..<3 {
+            #expect(space.admitsOnDisk(10, for: other, hasRoom: false))
+            try other.reserveTemporary(10)
+        }
+        #expect(slow.isCancelled)
+        #expect(!space.admitsOnDisk(10, for: other, hasRoom: false))
+        #expect(space.admitsOnDisk(10, for: other, hasRoom: true))
+    }
+
     @Test func theWorkOfTheNodeIsNeverRevoked() throws {
         let (job, other) = (request(in: ""), request(in: "b"))
         try job.reserveTemporary(100)

@@ -25,6 +25,8 @@ package final class TemporarySpace: Sendable {
 
     private let holders = Mutex<[ObjectIdentifier: Holder]>([:])
     private let wake = Mutex<(@Sendable (WorkContext) -> Void)?>(nil)
+    /// What has been written in place of ending requests since the disk last had room.
+    private let overdraftByteCount = Atomic<Int>(0)
 
     /// `body` makes a revoked request run, so that it ends even if it waits for its client.
     package func whenRevoked(_ body: @escaping @Sendable (WorkContext) -> Void) { wake.withLock { $0 = body } }
@@ -39,9 +41,22 @@ package final class TemporarySpace: Sendable {
 
     func remove(_ context: WorkContext) { holders.withLock { $0[ObjectIdentifier(context)] = nil } }
 
+    /// Whether the disk budget lets `context` write `byteCount` more bytes. The disk does not tell how
+    /// much is lacking, so the files of an ending request are set against all that was written for them.
+    package func admitsOnDisk(_ byteCount: Int, for context: WorkContext, hasRoom: Bool) -> Bool {
+        if hasRoom {
+            overdraftByteCount.store(0, ordering: .relaxed)
+            return true
+        }
+        let missing: Int = overdraftByteCount.load(ordering: .relaxed) + byteCount
+        guard reclaim(missing, toWrite: byteCount, for: context, setting: "disk-reserve") else { return false }
+        overdraftByteCount.add(byteCount, ordering: .relaxed)
+        return true
+    }
+
     /// Whether `context` may write `byteCount` more bytes, for which `missingByteCount` are lacking.
     /// `setting` names the limit in the error of those that give way.
-    package func reclaim(_ missingByteCount: Int, toWrite byteCount: Int, for context: WorkContext, setting: String) -> Bool {
+    func reclaim(_ missingByteCount: Int, toWrite byteCount: Int, for context: WorkContext, setting: String) -> Bool {
         let all: [(context: WorkContext, holding: Holding)] = current()
         let wanted = Holding(database: context.database, byteCount: byteCount)
         guard let places = Self.victims(among: all.map(\.holding), for: wanted, missing: missingByteCount) else { return false }

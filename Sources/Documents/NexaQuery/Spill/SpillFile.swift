@@ -146,8 +146,8 @@ package final class SpillFile {
 
     private func checkFreeSpace() throws(DocumentError) {
         let (accountant, byteCount): (MemoryAccountant, Int) = (context.accountant, Self.dirtyByteCountMax)
-        if accountant.host.admitsTemporary(byteCount: byteCount) { return }
-        if accountant.temporarySpace.reclaim(byteCount, toWrite: byteCount, for: context, setting: "disk-reserve") { return }
+        let hasRoom: Bool = accountant.host.admitsTemporary(byteCount: byteCount)
+        if accountant.temporarySpace.admitsOnDisk(byteCount, for: context, hasRoom: hasRoom) { return }
         throw DocumentError(
             .resultTooLarge, "The request spills to disk, and the data directory's disk is low on space (disk-reserve)")
     }
