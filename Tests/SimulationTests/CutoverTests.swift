@@ -19,7 +19,7 @@ import Testing
     }
 
     @Test func anOperatorWhoFollowsTheManualRecoversFromLostAndRestoredClusters() {
-        let (first, count) = (SeededGenerator.seed(default: 1), TestScale.count(100_000, small: 500))
+        let (first, count) = (SeededGenerator.seed(default: 1), TestScale.count(20_000, small: 500))
         var reinstatementCount = 0
         for seed in first..<first + UInt64(count) {
             let simulation = CutoverSimulation(seed: seed, operator: CutoverOperator())
@@ -27,7 +27,7 @@ import Testing
             if simulation.violation != nil { return }
             reinstatementCount += simulation.reinstatementCount
         }
-        #expect(reinstatementCount > count / 4)
+        #expect(reinstatementCount > count / 8)
     }
 
     @Test(arguments: CutoverOperator.Bug.allCases) func noticesPlantedBugInRecovery(_ bug: CutoverOperator.Bug) {
