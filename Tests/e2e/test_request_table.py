@@ -194,16 +194,18 @@ def test_each_step_gets_a_response_of_the_declared_type(make_node):
     with source.wire() as link:
         link.ok(wire.CREATE, database="shop", collection="orders", data={})
         link.ok(wire.CREATE_CONSUMER, database="shop", name="mailer")
-    CheckedSteps(source, target).ok(wire.MOVE_ABORT)
+    aborted = CheckedSteps(source, target)
+    aborted.ok(wire.MOVE_ABORT)
+    owner = aborted.ok(wire.MOVE_INSPECT)["holding"]
+    aborted.source = target
+    aborted.ok(wire.MOVE_DROP, expected=aborted.ok(wire.MOVE_STATUS)["placement"], owner=owner, consumers=[])
     steps = CheckedSteps(source, target).copy()
     status = steps.ok(wire.MOVE_STATUS)
     steps.ok(wire.MOVE_IN_CHECK, source=status["placement"], **{name: status[name] for name in ("collections", "bytes", "logins")})
     steps.ok(wire.MOVE_IN_HASH, places=[1], after_key=b"")
     steps.fence().ready().release().adopt()
     released = steps.ok(wire.MOVE_STATUS)["placement"]
-    steps.ok(wire.MOVE_INSPECT)
     known = {"lineage": released["lineage"], "generation": 2}
     steps.ok(wire.MOVE_REINSTATE, **known, expected=released, cluster=["127.0.0.1:1"], ticket=9, revision_base=0)
     steps.ok(wire.MOVE_YIELD, **known | {"generation": 9}, expected=steps.ok(wire.MOVE_STATUS)["placement"], cluster=["127.0.0.1:1"])
-    steps.ok(wire.MOVE_DROP, expected=steps.ok(wire.MOVE_STATUS)["placement"], consumers=[], force=True)
     assert not unseen
