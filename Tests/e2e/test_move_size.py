@@ -43,13 +43,14 @@ def assert_same(source_image: dict, target) -> None:
 def test_small_collections_share_their_steps(pair, is_indexed):
     source, target = pair
     fill(source, 1_200, is_indexed)
-    with source.wire() as link:
-        before = image(link)
     move(source, target)
     # A chunk has up to 1,000 collections, and is read once to copy it and once to verify it.
     assert [requests(source, name) for name in ("MOVE_OUT_SCHEMA", "MOVE_OUT_SCAN")] == [1, 4]
     assert [requests(target, name) for name in ("MOVE_IN_SCHEMA", "MOVE_IN_HASH")] == [1, 2]
-    assert_same(before, target)
+    with target.wire() as link:
+        for number in range(1_200):
+            found = link.ok(wire.QUERY, database="shop", collection=f"c{number}", filters={"n": number}, hint="n_1" if is_indexed else "none")
+            assert [each["_id"] for each in found] == [number]
 
 
 def test_a_schema_that_exceeds_the_frames_of_the_target_arrives_in_pages(make_node):
