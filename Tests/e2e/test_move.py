@@ -279,6 +279,21 @@ def test_changes_of_the_catalog_during_a_move_arrive(pair):
     assert image_of(target) == before
 
 
+@pytest.mark.parametrize("count", [1, 50], ids=["one chunk", "several chunks"])
+def test_a_collection_that_is_replaced_during_a_move_arrives_without_its_former_content(pair, count):
+    source, target = pair
+    Steps(source, target).copy()
+    with source.wire() as link:
+        link.ok(wire.OPEN_CHANNEL, ORDERS, name="feed")
+        for number in range(count):
+            link.ok(wire.CREATE, ORDERS, data={"_id": 100 + number, "pad": "x" * 100_000})
+        link.ok(wire.IMPORT_TOON, ORDERS, toon_data="documents[2]{_id,n}:\n  100,1\n  7,2", replace=True)
+        link.ok(wire.CREATE, ORDERS, data={"_id": 8})
+        before = image(link)
+    move(source, target)
+    assert image_of(target) == before and ask(target, wire.COUNT).value["count"] == 3
+
+
 def test_exchanged_unique_values_large_records_and_the_largest_document_arrive(make_node):
     source, target = make_node("source", "--max-frame", "32MiB").start(), make_node("target", "--max-frame", "1MiB").start()
     with source.wire(timeout=60) as link:

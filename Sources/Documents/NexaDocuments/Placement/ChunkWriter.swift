@@ -12,6 +12,8 @@ package struct ChunkWriter {
         /// Empty: a delete.
         let value: UnsafeRawBufferPointer
         let isChannel: Bool
+
+        var deletion: Entry { Entry(collection: collection, key: key, value: .none, isChannel: isChannel) }
     }
 
     /// Of one record, which holds the latches of its keys.
@@ -28,29 +30,47 @@ package struct ChunkWriter {
 
     /// `collections` are in the order of the schema. The caller syncs the WAL.
     package func write(_ chunk: UnsafeRawBufferPointer, to collections: [Collection]) throws(DocumentError) {
-        let entries: [Entry] = try parse(chunk, collections)
+        let (emptied, entries): ([UInt64], [Entry]) = try parse(chunk, collections)
         worker.changes.batch.passesFence = true
         defer { worker.changes.batch.passesFence = false }
+        for place in emptied { try empty(place, of: collections) }
         do throws(DocumentError) {
             try write(entries)
         } catch {
             // Documents have exchanged unique values. Without their old versions, any order works.
             guard error.code == .duplicate else { throw error }
-            try write(
-                entries.filter { !$0.isChannel }.map {
-                    Entry(collection: $0.collection, key: $0.key, value: .none, isChannel: false)
-                })
+            try write(entries.filter { !$0.isChannel }.map(\.deletion))
             try write(entries)
         }
     }
 
-    private func parse(_ chunk: UnsafeRawBufferPointer, _ collections: [Collection]) throws(DocumentError) -> [Entry] {
+    /// Deletes the documents and channels of a collection, a chunk at a time.
+    private func empty(_ place: UInt64, of collections: [Collection]) throws(DocumentError) {
+        var lastKey: [UInt8] = []
+        repeat {
+            let found = MoveChunk()
+            lastKey = try found.scan([place], of: collections, after: lastKey, worker.engine).lastKey
+            let bytes: [UInt8] = Array(found.batch.bytes)
+            try bytes.span.withUnsafeBytes { chunk throws(DocumentError) in
+                try write(try parse(chunk, collections).entries.map(\.deletion))
+            }
+        } while !lastKey.isEmpty
+    }
+
+    private func parse(_ chunk: UnsafeRawBufferPointer, _ collections: [Collection]) throws(DocumentError)
+        -> (emptied: [UInt64], entries: [Entry])
+    {
         var (entries, cursor): ([Entry], BatchCursor) = ([], BatchCursor(chunk))
-        var keys: Set<[UInt8]> = []
+        var (keys, emptied): (Set<[UInt8]>, Set<UInt64>) = ([], [])
         while !cursor.isAtEnd {
-            guard let operation = try? cursor.next(), operation.kind != .rangeDelete,
-                let place = MoveChunk.collectionID(ofKey: operation.key), collections.indices.contains(Int(place) - 1)
+            guard let operation = try? cursor.next(), let place = MoveChunk.collectionID(ofKey: operation.key),
+                collections.indices.contains(Int(place) - 1)
             else { throw Self.malformed }
+            if operation.kind == .rangeDelete {
+                guard entries.isEmpty, MoveChunk.emptiedID(by: operation) != nil else { throw Self.malformed }
+                emptied.insert(UInt64(place))
+                continue
+            }
             let (collection, isChannel): (Collection, Bool) = (
                 collections[Int(place) - 1], KeySpace.id(of: operation.key) == KeySpace.catalogID
             )
@@ -72,7 +92,7 @@ package struct ChunkWriter {
                     collection: collection, key: key, value: operation.kind == .put ? operation.value : .none,
                     isChannel: isChannel))
         }
-        return entries
+        return (emptied.sorted(), entries)
     }
 
     private func write(_ entries: [Entry]) throws(DocumentError) {

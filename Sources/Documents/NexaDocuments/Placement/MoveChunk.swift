@@ -5,7 +5,8 @@ import NexaSystem
 import NexaWire
 
 /// Documents and channels on their way to another cluster, in the format of a batch. Each key occurs
-/// once. In place of a collection's id it has the collection's place in the schema, from 1.
+/// once. In place of a collection's id it has the collection's place in the schema, from 1. Range
+/// deletes come first, and each empties a collection.
 package struct MoveChunk {
     /// A chunk ends with the entry that reaches this size.
     package static let byteCountMax: Int = 2 << 20
@@ -25,6 +26,12 @@ package struct MoveChunk {
     static func collectionID(ofKey key: UnsafeRawBufferPointer) -> UInt32? {
         if let id = ChannelRecord.collectionID(ofKey: key) { return id }
         return KeySpace.id(of: key).flatMap { $0 == KeySpace.catalogID || $0 & KeySpace.indexBit != 0 ? nil : $0 }
+    }
+
+    /// The collection that a range delete empties. Nil for any other operation.
+    static func emptiedID(by operation: NexaStorage.BatchOperation) -> UInt32? {
+        guard operation.kind == .rangeDelete, operation.key.count == Collection.prefixByteCount else { return nil }
+        return collectionID(ofKey: operation.key)
     }
 
     /// Calls `body` with the key of the same document or channel in another collection.
@@ -124,18 +131,25 @@ package struct MoveChanges {
     private let places: [UInt32: UInt32]
     private var entries: [Entry] = []
     private var positions: [[UInt8]: Int] = [:]
+    /// The places of the collections whose content a record has replaced. Such a collection keeps its
+    /// id, so the replay has also given the target what was written to its predecessor.
+    private var emptied: Set<UInt32> = []
     package private(set) var byteCount: Int = 0
 
     package init(places: [UInt32: UInt32]) { self.places = places }
 
-    package var isEmpty: Bool { entries.isEmpty }
+    package var isEmpty: Bool { entries.isEmpty && emptied.isEmpty }
 
     /// Returns false if the payload is no batch.
     package mutating func add(_ payload: UnsafeRawBufferPointer) -> Bool {
         var cursor = BatchCursor(payload)
         while !cursor.isAtEnd {
             guard let operation = try? cursor.next() else { return false }
-            // A range delete belongs to a drop, which the schema shows.
+            if let place = MoveChunk.emptiedID(by: operation).flatMap({ places[$0] }) {
+                emptied.insert(place)
+                for position in entries.indices where entries[position].place == place { entries[position].value = [] }
+            }
+            // Any other range delete belongs to a drop, which the schema shows.
             guard operation.kind != .rangeDelete, let place = MoveChunk.collectionID(ofKey: operation.key).flatMap({ places[$0] })
             else { continue }
             let (key, value): ([UInt8], [UInt8]) = (Array(operation.key), operation.kind == .put ? Array(operation.value) : [])
@@ -156,6 +170,10 @@ package struct MoveChanges {
     package func write(to chunk: MoveChunk, from offset: Int) -> Int {
         func add(_ entry: Entry, _ value: [UInt8]) {
             entry.key.withUnsafeBytes { key in value.withUnsafeBytes { chunk.add(key, $0, place: entry.place) } }
+        }
+        for place in emptied.sorted() where offset == 0 {
+            let (lower, upper): ([UInt8], [UInt8]) = (CatalogRecord.bytes(of: place), CatalogRecord.bytes(of: place + 1))
+            lower.withUnsafeBytes { lower in upper.withUnsafeBytes { chunk.batch.deleteRange(start: lower, end: $0) } }
         }
         guard byteCount > 2 * MoveChunk.byteCountMax else {
             for entry in entries { add(entry, entry.value) }
