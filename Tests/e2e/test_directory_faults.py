@@ -133,6 +133,27 @@ def test_a_restored_cluster_redirects_what_has_moved_and_keeps_its_copy(director
     assert json.loads(run_move(a, "--json").stdout)["has_data"]
 
 
+def test_a_restored_cluster_does_not_serve_what_has_moved_under_another_name(directory):
+    a, b = directory.join("ab")
+    create_at(a, "shop")
+    # This one has had another name on the other cluster, before the backup.
+    create_at(b, "news")
+    wait_until(lambda: "id" in directory.keys("databases")["news"], "the entry of its first name")
+    with b.wire() as link:
+        link.ok(wire.RENAME_DATABASE, database="news", to="blog")
+    move(b, a, database="blog")
+    back_up(a)
+    with a.wire() as link:
+        link.ok(wire.RENAME_DATABASE, database="shop", to="store")
+    move(a, b, database="store")
+    assert insert(b, "store", 2).type == wire.SUCCESS
+    expire_lease(directory, restore(a))
+    a.start()
+    wait_until(lambda: a.metric("nexadb_directory_serving") == 1)
+    assert [count(a, name) for name in ("shop", "store", "blog")] == [0, "MOVED", 1] and count(b, "store") == 2
+    assert json.loads(run_move(a, "--json", database="store").stdout)["has_data"]
+
+
 def test_no_member_of_a_restored_cluster_serves_what_has_moved(directory, cluster):
     [b] = directory.join("b")
     c = cluster(3, *directory.flags)

@@ -28,6 +28,14 @@ package enum DirectoryRule: Equatable, Sendable {
         return listed.generation > held.generation ? .yield : .withhold
     }
 
+    /// Whether `listed`, the entry of another name, shows that the database of `held` was renamed and has
+    /// moved. Only the entry of a name that has moved counts: its cluster has a placement, and so removes
+    /// the id when the name loses the database. Any other entry may be from before an earlier rename.
+    package static func hasMoved(_ held: DirectoryEntry, as listed: DirectoryEntry, predecessors: Set<String> = []) -> Bool {
+        held.id != nil && listed.id == held.id && listed.generation > 0 && listed.cluster != held.cluster
+            && !predecessors.contains(listed.cluster)
+    }
+
     /// Nil if one of them names no database.
     package static func isSameDatabase(_ left: DirectoryEntry, _ right: DirectoryEntry) -> Bool? {
         let (lefts, rights): ([String], [String]) = (

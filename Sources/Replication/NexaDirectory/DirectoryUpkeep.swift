@@ -133,6 +133,14 @@ struct DirectoryUpkeep {
             return true
         }
         guard try held.enter(comparison.unentered) else { return false }
+        // After the entries, so that a former name does not lead to this cluster's predecessor.
+        if isRestored,
+            try MissedRenames(state: state, catalog: host.catalog, logger: logger).apply(
+                as: own.id, except: Set(comparison.yielded.keys), clusters: Set(roster.listed.map(\.id)),
+                predecessors: predecessors)
+        {
+            return false
+        }
         state.enteredLSN.store(comparison.lsn, ordering: .releasing)
         report(comparison)
         try roster.report(own)

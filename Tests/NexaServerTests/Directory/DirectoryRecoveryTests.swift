@@ -33,6 +33,13 @@ private func entry(_ cluster: String, _ generation: UInt64, _ id: String? = "x",
         for listed in [entry("b", 1, "y"), entry("b", 2, "y"), entry("b", 1, nil)] { #expect(decide(listed) == .conflict) }
     }
 
+    @Test func onlyACurrentEntryOfAnotherClusterShowsAMoveUnderAnotherName() {
+        #expect(DirectoryRule.hasMoved(entry("a", 2), as: entry("b", 1)))
+        for listed in [entry("b", 0), entry("b", 1, "y"), entry("b", 1, nil, lineage: "x"), entry("a", 1), entry("old", 1)] {
+            #expect(!DirectoryRule.hasMoved(entry("a", 0), as: listed, predecessors: ["old"]))
+        }
+    }
+
     @Test func aNameIsNotHandedToAnOutdatedCopy() {
         #expect(entry("lost", 1).heir(among: [entry("a", 0), entry("b", 1), entry("c", 4, "y")]) == entry("b", 1))
         #expect(entry("lost", 1).heir(among: [entry("a", 0)]) == nil)
