@@ -1,6 +1,9 @@
-"""Leases, snapshots, temporary space and connections are charged to the database that holds them."""
+"""Leases, snapshots, temporary space, buffers and connections are charged to the database that holds them."""
 import os
-from collections.abc import Callable
+import threading
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 
 import pytest
@@ -102,6 +105,68 @@ def test_a_database_takes_its_share_of_the_temporary_space_from_idle_cursors(mak
         assert other.ok(wire.GET_DATABASE_STATS, database="greedy")["temporary_bytes"] > 80 << 20
         assert [each["v"] for each in other.ok(wire.QUERY, collection="c", projection=["v"], sort="v", skip=5990)] == list(range(5990, 6000))
         wait_until(lambda: metric(node, 'nexadb_database_temporary_bytes{database="greedy"}') < 50 << 20, "the end of one cursor")
+
+
+def ask_for_all(node: Node, transport: str) -> wire.Wire:
+    """Sends a query for the 14 MB of the database `slow`, and reads nothing."""
+    link = wire.Wire(node.http_port if transport == "http" else node.port, receive_buffer=128 << 10)
+    if transport == "http":
+        link.raw(b"POST /databases/slow/collections/c/query HTTP/1.1\r\nHost: localhost\r\n"
+                 b'Content-Type: application/json\r\nContent-Length: 14\r\n\r\n{"limit": 900}')
+    else:
+        link.send(wire.QUERY, {"database": "slow", "collection": "c", "limit": 900})
+    return link
+
+
+@contextmanager
+def slow_readers(node: Node, transport: str, count: int) -> Iterator[None]:
+    """Each reads about 600 KB per second, which is too fast to count as stalled."""
+    done = threading.Event()
+
+    def read(link: wire.Wire) -> None:
+        link.socket.setblocking(False)
+        while not done.wait(0.1):
+            with suppress(BlockingIOError, ConnectionError):
+                link.socket.recv(64 << 10)
+
+    with ExitStack() as stack:
+        for _ in range(count):
+            thread = threading.Thread(target=read, args=(stack.enter_context(ask_for_all(node, transport)),))
+            thread.start()
+            stack.callback(thread.join)
+        stack.callback(done.set)
+        yield
+
+
+def node_with_large_results(make_node: MakeNode) -> Node:
+    node = make_node("node", "--http-port", "0", "--memory", "256MiB", "--durability", "os", "--request-timeout", "120s").start()
+    for database in ("slow", "other"):
+        with connect(node, database) as link:
+            link.insert("c", [{"_id": n, "pad": "p" * 16_000} for n in range(900)], batch=100)
+    return node
+
+
+@pytest.mark.parametrize("transport", ["nexa", "http"])
+def test_slow_readers_give_way_to_another_database(make_node: MakeNode, transport: str) -> None:
+    """In the order of arrival, the query would wait for all these responses."""
+    node = node_with_large_results(make_node)
+    with node.wire() as other, slow_readers(node, transport, 24):
+        wait_until(lambda: metric(node, "nexadb_buffer_waiters") >= 2, "responses that wait for buffers")
+        found = other.ok(wire.QUERY, database="other", collection="c", limit=900, timeout_ms=10_000)
+        assert [each["_id"] for each in found] == list(range(900))
+    wait_until(lambda: metric(node, "nexadb_buffered_bytes") == 0, "the release of all buffers")
+
+
+def test_responses_that_gave_up_their_work_memory_arrive_whole(make_node: MakeNode) -> None:
+    node = node_with_large_results(make_node)
+    with connect(node, "other") as other, ExitStack() as stack, ThreadPoolExecutor(4) as pool:
+        with slow_readers(node, "nexa", 2):
+            wait_until(lambda: metric(node, "nexadb_buffered_bytes") > 20 << 20, "full buffers")
+            waiting = [pool.submit(stack.enter_context(ask_for_all(node, "nexa")).recv) for _ in range(4)]
+            wait_until(lambda: metric(node, "nexadb_buffer_waiters") >= 3 or waiting[0].done(), "responses that wait for buffers")
+            pipeline = [{"$group": {"_id": None, "all": {"$push": "$pad"}}}, {"$project": {"_id": 0, "n": {"$size": "$all"}}}]
+            assert other.ok(wire.AGGREGATE, collection="c", pipeline=pipeline, timeout_ms=15_000) == [{"n": 900}]
+        assert [[each["_id"] for each in response.result().value] for response in waiting] == [list(range(900))] * 4
 
 
 def test_a_database_takes_its_share_of_the_transactions(make_node: MakeNode) -> None:

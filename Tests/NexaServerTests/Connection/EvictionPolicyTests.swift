@@ -27,6 +27,26 @@ struct EvictionPolicyTests {
         #expect(evicted(sizes, after: 2_000, shortage: 18 << 20) == [4 << 20, 16 << 20])
     }
 
+    @Test func progressDoesNotCountInTheWayOfAnotherDatabase() {
+        var meter = StallMeter()
+        #expect(meter.measure(0, at: 0, isInTheWay: true) == 0)
+        #expect(meter.measure(4 << 20, at: 2_000, isInTheWay: true) == 2_000)
+        #expect(meter.measure(5 << 20, at: 2_250) == 0)
+    }
+
+    @Test func aDatabaseGivesWayOnlyToOneThatHoldsLess() {
+        var shares = OutputShares(harmlessByteCountMax: 2)
+        shares.hold(20, for: "slow")
+        shares.want(20, for: "slow")
+        shares.hold(10, for: "other")
+        #expect(shares.isBacklogged("slow") && !shares.isBacklogged("other"))
+        #expect(!shares.keepsOthersWaiting("slow") && !shares.keepsOthersWaiting("other"))
+        shares.want(5, for: "other")
+        #expect(shares.keepsOthersWaiting("slow") && !shares.keepsOthersWaiting("other"))
+        shares.want(-5, for: "other")
+        #expect(!shares.keepsOthersWaiting("slow"))
+    }
+
     @Test func aTrickleIsNoProgress() {
         var meter = StallMeter()
         let stalls = [(0, 0), (1_000, 500), (300_000, 1_000), (300_001, 1_250)].map { meter.measure($0.0, at: UInt64($0.1)) }

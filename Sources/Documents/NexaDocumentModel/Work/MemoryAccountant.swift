@@ -54,6 +54,11 @@ package final class MemoryAccountant: Sendable {
     /// Bytes written to temporary files since the start.
     package var spilledByteCount: Int { spilled.load(ordering: .relaxed) }
 
+    /// Whether a request of another database, or a job of the node, waits for memory.
+    package func isWanted(outside database: String) -> Bool {
+        isContended && lock.withLock { memoryQueue.hasWaiter(outside: database) }
+    }
+
     /// Enlarges a grant. With a nil `need` it cannot fail: the memory is allocated already.
     func grow(from held: Int, to total: Int, _ need: GrantPolicy.Need?) -> Bool {
         let isGranted = lock.withLock {

@@ -33,6 +33,8 @@ package struct WaitQueue<Waiter> {
 
     package var count: Int { entries.count }
 
+    package func hasWaiter(outside database: String) -> Bool { entries.contains { $0.database != database } }
+
     package mutating func add(_ waiter: Waiter, database: String = "", client: UInt64, deadline: UInt64) {
         let own = max(round, entries.last { $0.database == database }?.round ?? 0) + 1
         let turn = max(turns[database] ?? 0, entries.last { $0.client == client && $0.database == database }?.turn ?? 0) + 1

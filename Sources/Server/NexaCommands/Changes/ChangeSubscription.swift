@@ -49,6 +49,8 @@ package final class ChangeSubscription {
     package var number: UInt64 { writer.format.subscription }
     package var requestID: UInt32? { writer.requestID }
     package var scope: ChangeFilter { writer.selector.scope }
+    /// Whom its buffers are charged to.
+    package var database: String { writer.selector.scope.database ?? "" }
 
     /// Takes the current rights of its user. Returns false if it has to end.
     ///
@@ -82,12 +84,14 @@ package final class ChangeSubscription {
     }
 
     /// Resizes `claim` for `byteCount` bytes of events. Returns false if there is no space.
-    package static func cover(_ byteCount: Int, by claim: inout BufferClaim?, in buffers: BufferBudget) -> Bool {
+    package static func cover(_ byteCount: Int, of database: String, by claim: inout BufferClaim?, in buffers: BufferBudget)
+        -> Bool
+    {
         guard byteCount > unclaimedByteCountMax else {
             claim = nil
             return true
         }
-        if let claim { claim.resize(to: byteCount) } else { claim = buffers.claim(byteCount, for: .output) }
+        if let claim { claim.resize(to: byteCount) } else { claim = buffers.claim(byteCount, for: .output, of: database) }
         return claim != nil
     }
 

@@ -67,6 +67,9 @@ package final class PoolTask: @unchecked Sendable {
     /// Buffer claims for a large payload and a large `output`.
     package private(set) var inputClaim: BufferClaim?
     private var outputClaim: BufferClaim?
+    /// It gave up its turn for buffers to wait for work memory. Its next response is kept, or the
+    /// two waits could alternate without end.
+    private var hasLostClaim = false
     /// A chunk came back: it counts as a stream until it ends.
     package private(set) var isStream = false
     package private(set) var credit = StreamCredit()
@@ -247,24 +250,44 @@ package final class PoolTask: @unchecked Sendable {
 
     /// Claims space for a large output, on the pool thread after a turn. `isCheap`: the request
     /// took a single short turn.
-    package func admitOutput(of turn: Turn, in buffers: BufferBudget, weight: Int, isCheap: Bool) -> Admission {
+    package func admitOutput(of turn: Turn, by executor: Executor, weight: Int, isCheap: Bool) -> Admission {
         guard output.byteCount > BufferBudget.smallByteCount else {
             // Released even if the request continues: it may wait for work memory whose holders
             // wait for this space.
+            if outputClaim != nil, turn == .waitingForMemory { hasLostClaim = true }
             outputClaim = nil
             return .granted
         }
         let wanted = output.byteCount * weight
-        if let outputClaim { outputClaim.resize(to: wanted) } else { outputClaim = buffers.claim(wanted, for: .output) }
+        // A point request is not told its database.
+        if database.isEmpty { database = executor.database(ofCollection: meter.collectionID) }
+        outputClaim?.resize(to: wanted)
+        if outputClaim == nil { outputClaim = executor.buffers.claim(wanted, for: .output, of: database) }
         if outputClaim != nil { return .granted }
         // The reservation of a stream covers its chunk.
         guard case .finished = turn else { return .deferred(wanted) }
-        if type == .read || type == .multiRead || (type.isRepeatable && isCheap && !isStream) {
+        if !hasLostClaim, type == .read || type == .multiRead || (type.isRepeatable && isCheap && !isStream) {
             dropOutput()
             return .dropped(wanted)
         }
         context.retain(response: output.byteCount)
         return .deferred(wanted)
+    }
+
+    /// Whether it is a read whose whole response waits for buffers, in work memory.
+    package var canDropResponse: Bool {
+        guard case .waitingForBuffer(.output, .finished?) = state else { return false }
+        return type.need == .read && !type.isWrite && !isStream
+    }
+
+    /// Frees the response and its work memory. The request keeps its place in the queue for
+    /// buffers, and is executed again when its claim is granted.
+    package func dropResponse() {
+        invariant(canDropResponse, "only a response that can be made again is dropped")
+        state.move(to: .ready)
+        state.move(to: .waitingForBuffer(.output, nil))
+        dropOutput()
+        context.finish()
     }
 
     private func dropOutput() {
@@ -399,6 +422,11 @@ package final class PoolTask: @unchecked Sendable {
         execution.dropWork()
         context.finish()
     }
+}
+
+extension Executor {
+    /// Empty if there is no such collection.
+    package func database(ofCollection id: UInt32) -> String { catalog.view.collection(id: id)?.database ?? "" }
 }
 
 extension MessageType {

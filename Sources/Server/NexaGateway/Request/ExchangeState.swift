@@ -13,6 +13,8 @@ import NexaSettings
 final class ExchangeState: @unchecked Sendable {
     private var body: BufferClaim?
     private var response: BufferClaim?
+    /// That of the connection's last large response, to which its unsent bytes are charged.
+    private(set) var database: String = ""
 
     func hold(body claim: BufferClaim?) { body = claim }
 
@@ -20,7 +22,10 @@ final class ExchangeState: @unchecked Sendable {
     func hold(response claim: BufferClaim?) {
         response?.release()
         response = claim
+        noteDatabase(of: claim)
     }
+
+    func noteDatabase(of claim: BufferClaim?) { if let claim { database = claim.database } }
 
     /// Call after each request.
     func reset() {

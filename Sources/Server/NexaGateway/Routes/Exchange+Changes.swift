@@ -97,6 +97,7 @@ extension Exchange {
             // The frames hold their buffer claims until their lines are written.
             let frames: [LocalFrame] = await subscription.next()
             defer { for frame in frames { frame.claim?.release() } }
+            for frame in frames { state.noteDatabase(of: frame.claim) }
             let events: ArraySlice<LocalFrame> = frames.prefix { $0.type == .changeEvent }
             if events.count < frames.count { end = Self.withTextToken(Problem(answer: frames[events.count].payload)) }
             if frames.isEmpty { end = Problem(.shuttingDown, "The node is shutting down, or the client closed its connection") }

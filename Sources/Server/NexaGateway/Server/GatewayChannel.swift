@@ -48,7 +48,8 @@ struct GatewayChannel: Sendable {
         }
         channel.closeFuture.whenComplete { _ in review.cancel() }
         let limits = node.limits
-        let watch = SocketWatch(node, stallTime: Self.time(limits.writeStallMilliseconds))
+        let state = ExchangeState()
+        let watch = SocketWatch(node, state, stallTime: Self.time(limits.writeStallMilliseconds))
         guard let buffers = buffers[ObjectIdentifier(channel.eventLoop)] else { preconditionFailure("every loop has buffers") }
         let idle = node.configuration.httpIdleLimit
         let codec = HTTPCodec(
@@ -56,7 +57,7 @@ struct GatewayChannel: Sendable {
             idleTime: idle.isOff ? nil : .milliseconds(Int64(idle.milliseconds)))
         try pipeline.addHandler(codec)
         let access = NodeAccess(gateway.pools.pool(of: channel.eventLoop), channel.remoteAddress, codec.departure)
-        return Connection(session: HTTPSession(channel, node, nodePort: gateway.nodePort, access, buffers), codec: codec)
+        return Connection(session: HTTPSession(channel, node, nodePort: gateway.nodePort, access, buffers, state), codec: codec)
     }
 
     private static func time(_ milliseconds: UInt64) -> TimeAmount? {

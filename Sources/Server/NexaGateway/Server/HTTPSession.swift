@@ -13,17 +13,21 @@ final class HTTPSession: @unchecked Sendable {
     let nodePort: Int
     let access: NodeAccess
     let buffers: SpareBuffers
-    let state = ExchangeState()
+    let state: ExchangeState
     /// The `accessVersion` of the last headers whose host was accepted.
     private var hostVersion: Int?
     private var keyBytes: [UInt8] = []
 
-    init(_ channel: any Channel, _ node: NodeContext, nodePort: Int, _ access: NodeAccess, _ buffers: SpareBuffers) {
+    init(
+        _ channel: any Channel, _ node: NodeContext, nodePort: Int, _ access: NodeAccess, _ buffers: SpareBuffers,
+        _ state: ExchangeState
+    ) {
         self.channel = channel
         self.node = node
         self.nodePort = nodePort
         self.access = access
         self.buffers = buffers
+        self.state = state
     }
 
     func hasAcceptedHost(_ headers: RequestHeaders, by hosts: HostCheck) -> Bool {

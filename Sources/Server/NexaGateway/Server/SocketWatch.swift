@@ -13,6 +13,7 @@ final class SocketWatch {
     struct Evicted: Error {}
 
     private let node: NodeContext
+    private let exchange: ExchangeState
     /// Nil: no limit.
     private let stallTime: TimeAmount?
     private var timer: Scheduled<Void>?
@@ -26,8 +27,9 @@ final class SocketWatch {
     private var stall = StallMeter()
     private var evictionTimer: Scheduled<Void>?
 
-    init(_ node: NodeContext, stallTime: TimeAmount?) {
+    init(_ node: NodeContext, _ exchange: ExchangeState, stallTime: TimeAmount?) {
         self.node = node
+        self.exchange = exchange
         self.stallTime = stallTime
     }
 
@@ -52,7 +54,7 @@ final class SocketWatch {
         position += byteCount
         guard byteCount > BufferBudget.smallByteCount else { return context.write(NIOAny(bytes), promise: nil) }
         let taken: EventLoopPromise<Void> = context.eventLoop.makePromise()
-        let claim = node.buffers.force(byteCount, for: .output)
+        let claim = node.buffers.force(byteCount, for: .output, of: exchange.database)
         responseByteCount += byteCount
         taken.futureResult.assumeIsolated().whenComplete { _ in
             claim.release()
@@ -88,7 +90,8 @@ final class SocketWatch {
         let isReading = context.channel.isWritable
         // Small unread responses count too: the request's task may hold claims while it waits to write the next one.
         let held = bodyByteCount + (isReading ? 0 : max(responseByteCount, unsent))
-        let stalled = stall.measure(position - unsent, at: now)
+        let isInTheWay: Bool = !isReading && node.readersAreInTheWay(of: exchange.database)
+        let stalled = stall.measure(position - unsent, at: now, isInTheWay: isInTheWay)
         guard held > 0, node.buffers.evicts(held, stalled: stalled, now: now, client: context.remoteAddress) else {
             return scheduleEvictionCheck()
         }

@@ -1,7 +1,8 @@
 /// The memory of requests and responses in all connections (`max-buffers`), lent by the block cache.
 ///
 /// A request or response of more than `smallByteCount` needs a `BufferClaim` before it is buffered. Claims are granted in the
-/// order of arrival. Smaller buffers never wait; they are counted afterwards (`add`).
+/// order of arrival, except that databases take turns for output. Smaller buffers never wait; they
+/// are counted afterwards (`add`).
 ///
 /// Claims wait in four lanes: input and output, each up to 1 MiB and above. A lane that holds at most a sixteenth of the capacity
 /// is granted its next claim even if that does not fit. So requests that hold input cannot lock out their own output, the chunks
@@ -27,14 +28,16 @@ package final class BufferBudget: Sendable {
         enum Phase { case queued, granted, held, released }
 
         let kind: Kind
+        let database: String
         var byteCount: Int
         var phase: Phase
         var number: UInt64 = 0
         var wake: (@Sendable () -> Void)?
         var lane: Int { kind.lane(byteCount) }
 
-        init(_ kind: Kind, _ byteCount: Int, _ phase: Phase) {
+        init(_ kind: Kind, _ byteCount: Int, _ phase: Phase, of database: String) {
             self.kind = kind
+            self.database = database
             self.byteCount = byteCount
             self.phase = phase
         }
@@ -46,6 +49,9 @@ package final class BufferBudget: Sendable {
         /// By lane.
         var claimed: [Int] = [0, 0, 0, 0]
         var queues: [[Entry]] = [[], [], [], []]
+        /// By lane: the database of the last grant.
+        var served: [String] = ["", "", "", ""]
+        var shares: OutputShares
         var wanted: Int = 0
         var nextNumber: UInt64 = 0
         var eviction = EvictionPolicy()
@@ -53,16 +59,45 @@ package final class BufferBudget: Sendable {
         var waiterCount: Int { queues.reduce(0) { $0 + $1.count } }
 
         /// `byteCount`: the size of a whole claim; negative to release it.
-        mutating func charge(_ byteCount: Int, _ kind: Kind) {
+        mutating func charge(_ byteCount: Int, _ entry: Entry) {
             used += byteCount
-            claimed[kind.lane(abs(byteCount))] += byteCount
+            claimed[entry.kind.lane(abs(byteCount))] += byteCount
+            if entry.kind == .output { shares.hold(byteCount, for: entry.database) }
+        }
+
+        /// The first waiter of a database goes ahead of the database that has just had its turn.
+        mutating func enqueue(_ entry: Entry) {
+            let lane: Int = entry.lane
+            let isFirst: Bool = !queues[lane].contains { $0.database == entry.database }
+            let place: Int? = isFirst ? queues[lane].firstIndex(where: { $0.database == served[lane] }) : nil
+            queues[lane].insert(entry, at: place ?? queues[lane].count)
+            want(entry.byteCount, entry)
+        }
+
+        mutating func dequeue(_ entry: Entry) {
+            queues[entry.lane].removeAll { $0 === entry }
+            want(-entry.byteCount, entry)
+        }
+
+        /// Ends the turn of the entry's database: its other waiters go to the back.
+        mutating func grant(_ entry: Entry) {
+            charge(entry.byteCount, entry)
+            guard entry.kind == .output else { return }
+            let queue: [Entry] = queues[entry.lane]
+            queues[entry.lane] = queue.filter { $0.database != entry.database } + queue.filter { $0.database == entry.database }
+            served[entry.lane] = entry.database
+        }
+
+        private mutating func want(_ byteCount: Int, _ entry: Entry) {
+            wanted += byteCount
+            if entry.kind == .output { shares.want(byteCount, for: entry.database) }
         }
     }
 
     package let capacity: Int
     private let logger: Logger
     private let lend: @Sendable (Int) -> Void
-    private let state = Mutex(State())
+    private let state: Mutex<State>
     private let tight = Atomic<Bool>(false)
     private let evictions = Atomic<Int>(0)
 
@@ -71,6 +106,7 @@ package final class BufferBudget: Sendable {
         self.capacity = capacity
         self.logger = logger
         self.lend = lend
+        state = Mutex(State(shares: OutputShares(harmlessByteCountMax: capacity / 16)))
     }
 
     package var byteCount: Int { state.withLock { $0.used } }
@@ -79,33 +115,40 @@ package final class BufferBudget: Sendable {
     /// Claims wait, or the capacity is exceeded. Takes no lock.
     package var isTight: Bool { tight.load(ordering: .relaxed) }
 
+    package func isBacklogged(_ database: String) -> Bool { state.withLock { $0.shares.isBacklogged(database) } }
+    package func keepsOthersWaiting(_ database: String) -> Bool { state.withLock { $0.shares.keepsOthersWaiting(database) } }
+
     /// Counts small buffers; a negative count releases them.
     package func add(_ byteCount: Int) { change { $0.used += byteCount } }
 
-    /// Nil: the caller has to `wait`.
-    package func claim(_ byteCount: Int, for kind: Kind) -> BufferClaim? {
+    /// Nil: the caller has to `wait`. Output is charged to `database`, which is empty for input
+    /// and for requests that concern the whole node.
+    package func claim(_ byteCount: Int, for kind: Kind, of database: String = "") -> BufferClaim? {
+        let entry = Entry(kind, byteCount, .held, of: database)
         let isGranted: Bool = change { state in
             guard state.queues[kind.lane(byteCount)].isEmpty, admits(byteCount, kind, isFirst: state.waiterCount == 0, state)
             else {
                 return false
             }
-            state.charge(byteCount, kind)
+            state.grant(entry)
             return true
         }
-        return isGranted ? BufferClaim(self, Entry(kind, byteCount, .held)) : nil
+        return isGranted ? BufferClaim(self, entry) : nil
     }
 
     /// For bytes that exist already and cannot be dropped.
-    package func force(_ byteCount: Int, for kind: Kind) -> BufferClaim {
-        change { $0.charge(byteCount, kind) }
-        return BufferClaim(self, Entry(kind, byteCount, .held))
+    package func force(_ byteCount: Int, for kind: Kind, of database: String = "") -> BufferClaim {
+        let entry = Entry(kind, byteCount, .held, of: database)
+        change { $0.charge(byteCount, entry) }
+        return BufferClaim(self, entry)
     }
 
     /// Queues a claim. It is pending until `body` runs on `eventLoop`, which does not happen if it is released before.
     package func wait(
-        _ byteCount: Int, for kind: Kind, on eventLoop: any EventLoop, _ body: @escaping @Sendable () -> Void
+        _ byteCount: Int, for kind: Kind, of database: String = "", on eventLoop: any EventLoop,
+        _ body: @escaping @Sendable () -> Void
     ) -> BufferClaim {
-        let entry = Entry(kind, byteCount, .queued)
+        let entry = Entry(kind, byteCount, .queued, of: database)
         entry.wake = {
             eventLoop.execute {
                 let isWanted: Bool = self.state.withLock { _ in
@@ -118,8 +161,7 @@ package final class BufferBudget: Sendable {
         change { state in
             entry.number = state.nextNumber
             state.nextNumber += 1
-            state.wanted += byteCount
-            state.queues[entry.lane].append(entry)
+            state.enqueue(entry)
         }
         return BufferClaim(self, entry)
     }
@@ -138,7 +180,7 @@ package final class BufferBudget: Sendable {
         guard isEvicted else { return false }
         evictions.add(1, ordering: .relaxed)
         logger.warning(
-            "connection evicted: it made no progress while others waited for buffers (max-buffers)",
+            "connection evicted: its client was too slow while others waited for buffers (max-buffers)",
             metadata: ["address": "\(client()?.ipAddress ?? "unknown")", "bytes": "\(byteCount)", "stalled_ms": "\(stalled)"])
         return true
     }
@@ -161,9 +203,8 @@ package final class BufferBudget: Sendable {
         let result: Result = state.withLock { state in
             let result = body(&state)
             while let entry = nextGranted(state) {
-                state.queues[entry.lane].removeFirst()
-                state.wanted -= entry.byteCount
-                state.charge(entry.byteCount, entry.kind)
+                state.dequeue(entry)
+                state.grant(entry)
                 entry.phase = .granted
                 if let wake = entry.wake.take() { wakes.append(wake) }
             }
@@ -190,6 +231,7 @@ package final class BufferClaim: Sendable {
 
     deinit { release() }
 
+    package var database: String { entry.database }
     package var isPending: Bool { budget.read { entry.phase == .queued || entry.phase == .granted } }
     /// 0 while it is pending.
     package var byteCount: Int { budget.read { entry.phase == .held ? entry.byteCount : 0 } }
@@ -198,8 +240,8 @@ package final class BufferClaim: Sendable {
     package func resize(to byteCount: Int) {
         budget.change { state in
             guard entry.phase == .held else { return }
-            state.charge(-entry.byteCount, entry.kind)
-            state.charge(byteCount, entry.kind)
+            state.charge(-entry.byteCount, entry)
+            state.charge(byteCount, entry)
             entry.byteCount = byteCount
         }
     }
@@ -215,10 +257,8 @@ package final class BufferClaim: Sendable {
         // Destroyed outside the lock: the closure may hold the last reference to other claims.
         _ = budget.change { state -> (@Sendable () -> Void)? in
             switch entry.phase {
-            case .queued:
-                state.queues[entry.lane].removeAll { $0 === entry }
-                state.wanted -= entry.byteCount
-            case .granted, .held: state.charge(-entry.byteCount, entry.kind)
+            case .queued: state.dequeue(entry)
+            case .granted, .held: state.charge(-entry.byteCount, entry)
             case .released: break
             }
             entry.phase = .released

@@ -40,8 +40,9 @@ package struct StallMeter: Sendable {
     package mutating func reset() { mark = nil }
 
     /// `position` changes by the bytes that the client sends or receives. Returns the milliseconds since the last progress.
-    package mutating func measure(_ position: Int, at now: UInt64) -> UInt64 {
-        if let mark, abs(position - mark.position) < Self.progressByteCountMin { return now &- mark.time }
+    /// Nothing counts as progress while the connection `isInTheWay` of another database.
+    package mutating func measure(_ position: Int, at now: UInt64, isInTheWay: Bool = false) -> UInt64 {
+        if let mark, isInTheWay || abs(position - mark.position) < Self.progressByteCountMin { return now &- mark.time }
         mark = (position, now)
         return 0
     }

@@ -26,7 +26,9 @@ struct CatchUpJob: Sendable {
                 }
             }
             var claim: BufferClaim? = claim
-            if ChangeSubscription.cover(byteCount, by: &claim, in: executor.buffers) { return finish(claim, nil) }
+            if ChangeSubscription.cover(byteCount, of: catchUp.database, by: &claim, in: executor.buffers) {
+                return finish(claim, nil)
+            }
             catchUp.output.removeAll(keepingCapacity: false)
             finish(nil, byteCount)
         }

@@ -235,11 +235,11 @@ final class ChangePump {
         let start: Int = output.byteCount
         let turn: StreamTurn = subscription.writer.write(backlog, from: position, to: output)
         let byteCount: Int = output.byteCount - start
-        if ChangeSubscription.cover(byteCount, by: &subscription.claim, in: connection.buffers) {
+        if ChangeSubscription.cover(byteCount, of: subscription.database, by: &subscription.claim, in: connection.buffers) {
             return sent(turn, byteCount: byteCount, subscription)
         }
         output.truncate(to: start)
-        subscription.claim = connection.awaitBuffer(byteCount, for: .output)
+        subscription.claim = connection.awaitBuffer(byteCount, for: .output, of: subscription.database)
         connection.updateAccount()
     }
 
@@ -292,7 +292,7 @@ final class ChangePump {
         inPoolCount -= 1
         subscription.machine.returned(hasEvents: missing == nil)
         guard subscription.machine.state != .ended else { return release(subscription) }
-        subscription.claim = missing.map { connection.awaitBuffer($0, for: .output) } ?? claim
+        subscription.claim = missing.map { connection.awaitBuffer($0, for: .output, of: subscription.database) } ?? claim
         pumpInTurn()
     }
 

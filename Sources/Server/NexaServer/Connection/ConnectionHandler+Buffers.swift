@@ -4,11 +4,11 @@
 ///   The claim and the buffer then move to the request's task.
 /// - A large response claims its space once its size is known. If there is none, a cheap read is
 ///   dropped and re-executed when the claim is granted; any other response waits in its task,
-///   charged as work memory.
+///   charged as work memory. A read gives that up for another database (`dropWaitingResponses`).
 /// - Unclaimed bytes are accounted afterwards (`BufferAccount`).
 ///
 /// No deadlock: a connection that holds output space waits only for its client or the WAL, and a
-/// stalled client is evicted.
+/// stalled client is evicted. So is a slow one that keeps another database waiting.
 
 import NIOCore
 import NexaCommands
@@ -22,9 +22,9 @@ extension ConnectionHandler {
     var buffers: BufferBudget { loop.node.buffers }
 
     /// Queues a claim; `resume` follows when it is granted.
-    func awaitBuffer(_ byteCount: Int, for kind: BufferBudget.Kind) -> BufferClaim {
+    func awaitBuffer(_ byteCount: Int, for kind: BufferBudget.Kind, of database: String = "") -> BufferClaim {
         let bound = bound
-        return buffers.wait(byteCount, for: kind, on: loop.eventLoop) { bound.value.resume() }
+        return buffers.wait(byteCount, for: kind, of: database, on: loop.eventLoop) { bound.value.resume() }
     }
 
     // MARK: Input
@@ -108,9 +108,10 @@ extension ConnectionHandler {
         from start: Int, _ type: MessageType, _ frame: Frame, _ payload: UnsafeRawBufferPointer, wantsToken: Bool
     ) -> Bool {
         let wanted = (machine.responses.byteCount - start) * responseWeight
-        let claim = buffers.claim(wanted, for: .output)
+        let database: String = loop.executor.database(ofCollection: loop.executor.collectionID)
+        let claim = buffers.claim(wanted, for: .output, of: database)
         guard claim == nil, type.isRepeatable else {
-            adopt(claim ?? buffers.force(wanted, for: .output))
+            adopt(claim ?? buffers.force(wanted, for: .output, of: database))
             return true
         }
         machine.responses.bytes.truncate(to: start)
@@ -132,12 +133,22 @@ extension ConnectionHandler {
         let wake: @Sendable () -> Void = { [weak task] in
             if task?.state.bufferWait != nil { bound.value.resume() }
         }
-        task.awaitBuffer(awaitBuffer(byteCount, for: kind), for: kind, thenDeliver: turn) { startTimer(until: $0, wake) }
+        let claim: BufferClaim = awaitBuffer(byteCount, for: kind, of: kind == .output ? task.database : "")
+        task.awaitBuffer(claim, for: kind, thenDeliver: turn) { startTimer(until: $0, wake) }
         poolCount += 1
     }
 
     func resumeBufferWaiters() {
         for task in tasks where task.state.bufferWait != nil { resumeAfterBufferWait(task) }
+    }
+
+    /// Frees the work memory of reads that wait behind the readers of their own database, if another
+    /// database needs it. A database without such readers keeps its responses, so each makes
+    /// progress. Called on each tick.
+    func dropWaitingResponses() {
+        for task in tasks where task.canDropResponse && loop.node.backlogHoldsWorkMemory(of: task.database) {
+            task.dropResponse()
+        }
     }
 
     /// Continues the task if its claim is granted, or if it has to end.
@@ -149,7 +160,8 @@ extension ConnectionHandler {
         releasePoolSlot(task)
         if let turn, isGranted || task.type.isWrite {
             // A write has happened, so its response is sent even if it was cancelled.
-            task.outputAdmitted(of: turn, forced: isGranted ? nil : buffers.force(task.output.byteCount, for: .output))
+            let forced: BufferClaim? = isGranted ? nil : buffers.force(task.output.byteCount, for: .output, of: task.database)
+            task.outputAdmitted(of: turn, forced: forced)
             return settle(task, turn)
         }
         if !isGranted { task.abandonClaim(for: kind) }
@@ -219,7 +231,7 @@ extension ConnectionHandler {
     }
 
     /// Closes the connection if its client has stalled while holding buffer space that others wait
-    /// for. Called on each tick.
+    /// for, or is still reading while another database waits. Called on each tick.
     func evictIfStalled(_ now: UInt64, _ outlet: ConnectionOutlet) -> Bool {
         let held = byteCountHeldByClient
         guard held > 0 else {
@@ -227,9 +239,9 @@ extension ConnectionHandler {
             return false
         }
         let position = Int(machine.responses.sentByteCount) - outlet.unsentByteCount + (inbound?.readableBytes ?? 0)
-        guard buffers.evicts(held, stalled: stall.measure(position, at: now), now: now, client: outlet.address) else {
-            return false
-        }
+        let isInTheWay: Bool = !isWritable && outputClaim.map { loop.node.readersAreInTheWay(of: $0.database) } == true
+        let stalled: UInt64 = stall.measure(position, at: now, isInTheWay: isInTheWay)
+        guard buffers.evicts(held, stalled: stalled, now: now, client: outlet.address) else { return false }
         if isWritable {
             refuse(
                 DocumentError(

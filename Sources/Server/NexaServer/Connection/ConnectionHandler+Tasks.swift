@@ -58,6 +58,7 @@ extension ConnectionHandler {
         } else if let wait {
             park(task, wait)
         } else if let responseByteCount {
+            if task.database.isEmpty { task.database = loop.executor.database(ofCollection: loop.executor.collectionID) }
             awaitBuffer(task, responseByteCount, for: .output)
         } else {
             if task.lane == .work { loop.eventLoop.expectShortWait() }
@@ -172,7 +173,7 @@ extension ConnectionHandler {
             let start = MonotonicClock.nanoseconds()
             let turn = task.turn(executor) { pool.queuedCount > 0 }
             let isCheap = !isContinued && MonotonicClock.nanoseconds() &- start < 2 * LongWork.sliceNanoseconds
-            let admission = task.admitOutput(of: turn, in: executor.buffers, weight: home.responseWeight, isCheap: isCheap)
+            let admission = task.admitOutput(of: turn, by: executor, weight: home.responseWeight, isCheap: isCheap)
             if case .finished(_, let commitCount) = turn, commitCount > 0, task.lane.isPoint || !executor.engine.hasPointWriters {
                 // A pool thread may block on I/O, so it syncs the WAL itself. The response can then
                 // be sent as soon as the task is back on its loop. At a low priority it would hold

@@ -326,6 +326,7 @@ final class ConnectionHandler {
         session.transactions?.expire(at: MonotonicClock.nanoseconds())
         expireClaimWaits()
         spoolIdleStreams(now)
+        dropWaitingResponses()
         for task in tasks where task.state != .inPool { task.releasePins(loop.node.engine) }
         // A connection with subscriptions sends no requests but is not idle.
         if hasSubscriptions { machine.clock.served(at: now) }
