@@ -242,6 +242,55 @@ def test_all_collections_of_the_database_have_its_revisions(pair: Pair, last: in
     assert sell(target, 1)[0] > last
 
 
+def restart(node: Node) -> None:
+    assert node.stop() == 0
+    node.options = (*node.options, "--port", str(node.port))
+    node.start()
+
+
+def revisions_in_events(node: Node, token: object, count: int, **place: str) -> list[int]:
+    with Watcher(node, **(STOCK | place), resume_after=token, projection=["_rev"]) as watcher:
+        return [event["fullDocument"]["_rev"] for event in watcher.count(count)[:count]]
+
+
+@pytest.mark.parametrize(("kind", "fields"), [
+    (wire.RENAME_COLLECTION, {**STOCK, "to": "stock", "to_database": "other"}),
+    (wire.RENAME_COLLECTION, {**STOCK, "to": "stock", "to_database": "new"}),
+    (wire.RENAME_COLLECTION, {**STOCK, "to": "stock", "to_database": "default"}),
+    (wire.RENAME_DATABASE, {"database": "shop", "to": "other", "swap": True}),
+    (wire.RENAME_DATABASE, {"database": "other", "to": "shop", "swap": True}),
+])
+def test_a_collection_takes_its_revisions_to_another_database(pair: Pair, last: int, kind: int, fields: dict) -> None:
+    target, database = pair[1], fields.get("to_database", "other")
+    place = {"database": "other", "collection": "own"}
+    with Watcher(target, **place) as watcher:
+        token = watcher.token
+    own, issued = sell(target, 2, **place), sell(target, 2)
+    with target.wire() as link:
+        link.ok(kind, fields)
+    for _ in range(2):
+        assert revision(target, database=database) == issued[-1]
+        issued += sell(target, 2, database=database)
+        assert revisions_in_events(target, token, 2, **place) == own
+        restart(target)
+    assert issued == sorted(set(issued)) and issued[0] > last
+
+
+@pytest.mark.parametrize(("kind", "fields"), [(wire.DROP_DATABASE, {}), (wire.RENAME_DATABASE, {"to": "depot"})])
+def test_events_keep_their_revisions_when_a_renamed_database_loses_its_name(pair: Pair, last: int, kind: int, fields: dict) -> None:
+    target = pair[1]
+    with target.wire() as link:
+        link.ok(wire.RENAME_DATABASE, database="shop", to="store")
+        with Watcher(target, database="store", collection="stock") as watcher:
+            token = watcher.token
+        issued = sell(target, 2, database="store")
+        link.ok(kind, fields, database="store")
+    for _ in range(2):
+        assert revisions_in_events(target, token, 2, database="store") == issued and issued[0] > last
+        restart(target)
+        sell(target, 1, database="store")
+
+
 def test_a_follower_has_the_revisions_of_its_leader(make_node: Callable[..., Node], cluster: Callable[..., Cluster]) -> None:
     source, target = make_node("source").start(), cluster(2)
     last = sell(source, 40)[-1]

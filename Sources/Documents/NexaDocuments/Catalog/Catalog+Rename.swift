@@ -58,13 +58,16 @@ extension Catalog {
         guard replaced == nil || replacing else { throw Self.collectionExists(target.collection, database: target.database) }
 
         let batch = WriteBatch(reserve: 512)
-        if !before.hasDatabase(target.database) { try addDatabase(target.database, before, to: batch) }
+        let added: DatabaseEntry? =
+            before.hasDatabase(target.database) ? nil : try addDatabase(target.database, before, to: batch)
         if let replaced {
             addDropWithIndexes(of: replaced, at: clock.microseconds(), to: batch)
             try ChannelScan(engine).addDrops(of: [replaced], to: batch)
         }
         add([(collection, target)], to: batch)
-        return try commitRename(batch, durability, note)
+        return try commitRename(batch, durability, note) {
+            raiseRevisionBase(of: target.database, added: added, toThatOf: source.database, in: batch)
+        }
     }
 
     /// To a reader of the WAL this is a rename of each collection and, unless it is a swap, a drop of
@@ -86,7 +89,13 @@ extension Catalog {
         var change = try DatabaseChange(request, of: source, in: self)
         if case .move = kind { try Self.checkRename(of: source, to: target, change.view) }
         try change.build()
-        return change.batch.count == 0 && note == nil ? change.view.lsn : try commitRename(change.batch, durability, note)
+        let batch: WriteBatch = change.batch
+        guard batch.count > 0 || note != nil else { return change.view.lsn }
+        return try commitRename(batch, durability, note) {
+            guard case .swap = kind else { return }
+            raiseRevisionBase(of: target, toThatOf: source, in: batch)
+            raiseRevisionBase(of: source, toThatOf: target, in: batch)
+        }
     }
 
     private static func checkRename(of source: String, to target: String, _ before: CatalogView) throws(DocumentError) {
@@ -161,10 +170,12 @@ extension Catalog {
     }
 
     /// Commits under the latches, so that every later record of the WAL finds the new names in the
-    /// catalog. The view takes the record as a follower's does.
-    private func commitRename(_ batch: WriteBatch, _ durability: Durability, _ note: OperationNote?) throws(DocumentError) -> LSN
-    {
+    /// catalog. The view takes the record as a follower's does. `complete` adds to it under the latches.
+    private func commitRename(
+        _ batch: WriteBatch, _ durability: Durability, _ note: OperationNote?, complete: () -> Void
+    ) throws(DocumentError) -> LSN {
         try withAllLatches { () throws(DocumentError) -> LSN in
+            complete()
             var last: LSN = lastRename.exchange(.max, ordering: .sequentiallyConsistent)
             defer { lastRename.store(last, ordering: .releasing) }
             last = try commit(batch, durability, note)

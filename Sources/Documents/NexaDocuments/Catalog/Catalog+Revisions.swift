@@ -1,8 +1,8 @@
 // The `RevisionBase` of each database.
 //
 // A move carries it in the placement, which belongs to the name and outlives a drop. A rename carries
-// it in the database's entry. The larger of the two is in force, for all collections alike, so one that
-// is created, swapped in or renamed in has its new database's revisions.
+// it in the database's entry. The larger of the two is in force, for all collections alike. The base
+// of a collection never falls: one that is swapped or renamed in raises that of its new database.
 
 import NexaDocumentModel
 import NexaStorage
@@ -19,7 +19,13 @@ extension CollectionTable {
         for collection in databases[database]?.values ?? [] { collection.setRevisionBase(base) }
     }
 
-    fileprivate func renamedBase(of database: String) -> RevisionBase { entries[database]?.revisionBase ?? .zero }
+    private func renamedBase(of database: String) -> RevisionBase { entries[database]?.revisionBase ?? .zero }
+
+    /// The base for the record `lsn`, if no database has lost the name since.
+    fileprivate func revisionBase(of database: String, at lsn: LSN) -> RevisionBase {
+        let placed: RevisionBase? = placements[database].flatMap { $0.history.revisions.base(at: lsn) ?? $0.revisionBase }
+        return max(placed ?? .zero, entries[database]?.revisions.base(at: lsn) ?? renamedBase(of: database))
+    }
 }
 
 extension CatalogView {
@@ -29,11 +35,21 @@ extension CatalogView {
     package func revisionBaseForMove(of database: String) -> RevisionBase {
         max(revisionBase(of: database), placement(of: database)?.migratedBase ?? .zero)
     }
+
+    /// All bases of a database that is about to lose its name. Empty if it has had none.
+    func finalRevisions(of database: String) -> RevisionHistory {
+        var all: RevisionHistory = placement(of: database)?.history.revisions ?? RevisionHistory()
+        all.bases.merge(table.entries[database]?.revisions.bases ?? [:]) { first, _ in first }
+        if all.bases.isEmpty, revisionBase(of: database) == .zero { return all }
+        let lasts: [LSN] = Array(all.bases.keys) + [MoveFields.numberMax]
+        for lsn in lasts { all.bases[lsn] = table.revisionBase(of: database, at: lsn) }
+        return all
+    }
 }
 
 extension Catalog {
     /// The base that was in force for the record `lsn`, whose event or repeated response may be sent
-    /// after the database has left. Costs one load on a cluster without bases.
+    /// after the database has left. Costs one load on a node that has met no base.
     @inline(__always)
     package func revisionBase(of database: @autoclosure () -> String, at lsn: LSN) -> RevisionBase {
         hasRevisionBases.load(ordering: .acquiring) ? lookUpRevisionBase(of: database(), at: lsn) : .zero
@@ -41,8 +57,26 @@ extension Catalog {
 
     private func lookUpRevisionBase(of database: String, at lsn: LSN) -> RevisionBase {
         let table: CollectionTable = view.table
-        let earlier: RevisionBase? = table.placements[database]?.history.base(at: lsn)
-        return earlier.map { max($0, table.renamedBase(of: database)) } ?? table.revisionBases[database] ?? .zero
+        if lsn < table.entries[database]?.namedAt ?? .max,
+            let end = formerNames.databases.ends(of: database).first(where: { $0.lsn > lsn })
+        {
+            return end.revisions.base(at: lsn) ?? .zero
+        }
+        return table.revisionBase(of: database, at: lsn)
+    }
+
+    /// Adds to a record in which `target` gets collections of `source`, whose revisions must not fall.
+    /// Under all latches, so that no document is written between `newestLSN` and the record.
+    /// - Parameter added: the entry of `target`, if the record creates it.
+    func raiseRevisionBase(of target: String, added: DatabaseEntry? = nil, toThatOf source: String, in batch: WriteBatch) {
+        let before: CatalogView = view
+        let base: RevisionBase = before.revisionBase(of: source)
+        guard base > before.revisionBase(of: target), before.collectionCount(of: source) > 0,
+            var entry = added ?? before.database(target)
+        else { return }
+        if added == nil { entry.revisions.bases[engine.newestLSN] = entry.revisionBase }
+        entry.revisionBase = base
+        put(entry, of: target, to: batch)
     }
 
     /// A placement that is about to replace `old`, with its history and a base. Under `changes`.

@@ -313,7 +313,7 @@ package final class Catalog: Sendable {
         defer { for collection in changed { activity.note(collection) } }
         let view: CatalogView = changed.isEmpty ? view : view.replacing(table: table, at: view.lsn)
         if hasClosedDatabases || table.closed.count > 0 { setFence(table) }
-        hasRevisionBases.store(table.revisionBases.count > 0, ordering: .releasing)
+        if table.revisionBases.count > 0 { hasRevisionBases.store(true, ordering: .releasing) }
         let changesUsers = published.withLock {
             defer { current = view }
             return view.users.version != current.users.version || view.table.limitsVersion != current.table.limitsVersion

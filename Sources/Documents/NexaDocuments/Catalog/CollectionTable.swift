@@ -90,7 +90,8 @@ struct CollectionTable: Sendable {
             if databases[collection.database] == nil { databases[collection.database] = HashTrie() }
             databases[collection.database]?[collection.name] = collection
             byID[collection.id] = collection
-            collection.setRevisionBase(revisionBases[collection.database] ?? .zero)
+            // The record of a rename raises the database's base only after it has moved the collection.
+            collection.setRevisionBase(max(collection.revisionBase, revisionBases[collection.database] ?? .zero))
         }
         if let droppedIndexID { byIndexID[droppedIndexID] = nil }
         let indexes = collection.indexes

@@ -121,8 +121,10 @@ package struct ChangeDecoder {
         } else {
             var space = spaces.find(id, at: record.position.lsn)
             // The record that creates a collection may also hold documents of it, and may be read before the catalog has the
-            // collection.
-            if space == nil, record.isCatalog { space = CatalogRecord.keySpace(id, madeIn: record.payload) }
+            // collection. An older record needs the search, which also finds the base of its revisions.
+            if space == nil, record.isCatalog, spaces.knowsEnds(from: record.position.lsn) {
+                space = CatalogRecord.keySpace(id, madeIn: record.payload)
+            }
             if space == nil, searches { space = try spaces.search(id, from: record.position.lsn) }
             // If neither the catalog nor the rest of the log names the collection, no filter can ask for it.
             guard let space else { return searches ? .nothing : .unknown }

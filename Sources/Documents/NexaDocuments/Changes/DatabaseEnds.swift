@@ -9,11 +9,14 @@ struct DatabaseEnd: Equatable, Sendable {
     let lsn: LSN
     /// Nil: the record does not say.
     let id: DatabaseID?
+    /// The bases of the records before it, which the catalog may no longer have.
+    var revisions = RevisionHistory()
 
     /// The `ChangeNote` of the delete of a database's catalog entry.
-    static func note(database: String, id: String?, at microseconds: Int64) -> [UInt8] {
+    static func note(database: String, id: String?, revisions: RevisionHistory, at microseconds: Int64) -> [UInt8] {
         let entries: [MessagePackValue.Entry] = [.init("database", .string(database)), .init("dropped_at", .int(microseconds))]
-        return MessagePackValue.map(entries + (id.map { [.init("id", .string($0))] } ?? [])).encoded()
+        let identity: [MessagePackValue.Entry] = id.map { [.init("id", .string($0))] } ?? []
+        return MessagePackValue.map(entries + identity + revisions.entries).encoded()
     }
 }
 
@@ -57,8 +60,10 @@ extension Catalog {
         while let operation = try? cursor.next() {
             guard operation.kind == .delete, CatalogRecord.kind(of: operation.key) == .database else { continue }
             let note: MessagePackValue? = try? MessagePackValue(decoding: operation.note)
+            let revisions: RevisionHistory = (try? RevisionHistory(MoveFields(note ?? .null))) ?? RevisionHistory()
+            if !revisions.bases.isEmpty { hasRevisionBases.store(true, ordering: .releasing) }
             formerNames.databases.add(
-                DatabaseEnd(lsn: lsn, id: note?["id"]?.stringValue.flatMap { DatabaseID(text: $0) }),
+                DatabaseEnd(lsn: lsn, id: note?["id"]?.stringValue.flatMap { DatabaseID(text: $0) }, revisions: revisions),
                 of: CatalogRecord.rest(of: operation.key).text, oldestLSN: engine.oldestLogLSN ?? lsn)
         }
     }

@@ -13,8 +13,7 @@ package struct PlacementHistory: Equatable, Sendable {
         package var microseconds: Int64?
     }
 
-    /// Each earlier base, by the last LSN for which it was in force. One for each change of owner.
-    private var bases: [LSN: RevisionBase] = [:]
+    private(set) var revisions = RevisionHistory()
     fileprivate var departure: Departure?
 
     package init() {}
@@ -22,9 +21,8 @@ package struct PlacementHistory: Equatable, Sendable {
     /// That of `new`, which replaces `old` after the record `lsn`.
     init(of new: Placement, replacing old: Placement?, after lsn: LSN, at microseconds: Int64) {
         self = old?.history ?? PlacementHistory()
-        if let old, !old.isImport, old.revisionBase ?? .zero != new.revisionBase ?? .zero {
-            bases[lsn] = old.revisionBase ?? .zero
-        }
+        let oldBase: RevisionBase = old?.revisionBase ?? .zero
+        if old?.isImport != true, oldBase != new.revisionBase ?? .zero { revisions.bases[lsn] = oldBase }
         if new.servesReads {
             departure = nil
         } else if old?.servesReads ?? !new.isImport {
@@ -33,16 +31,9 @@ package struct PlacementHistory: Equatable, Sendable {
         }
     }
 
-    /// Nil if the placement's own base was in force for the record `lsn`.
-    func base(at lsn: LSN) -> RevisionBase? { bases.lazy.filter { $0.key >= lsn }.min { $0.key < $1.key }?.value }
-
     /// The fields in the placement's map.
     var entries: [MessagePackValue.Entry] {
-        var entries: [MessagePackValue.Entry] = []
-        let earlier: [MessagePackValue] = bases.sorted { $0.key < $1.key }.map {
-            ["lsn": .uint($0.key), "base": .uint($0.value.value)]
-        }
-        if !earlier.isEmpty { entries.append(.init("earlier_bases", .array(earlier))) }
+        var entries: [MessagePackValue.Entry] = revisions.entries
         if let departure, let time = departure.microseconds {
             entries.append(.init("departure", ["lsn": .uint(departure.lsn), "time": .int(time)]))
         }
@@ -50,10 +41,7 @@ package struct PlacementHistory: Equatable, Sendable {
     }
 
     init(_ fields: MoveFields) throws(DocumentError) {
-        for each in fields.has("earlier_bases") ? try fields.array("earlier_bases").map(MoveFields.init) : [] {
-            let value: UInt64 = try each.number("base")
-            bases[try each.number("lsn")] = try each.read("base") { _ in RevisionBase(value) }
-        }
+        revisions = try RevisionHistory(fields)
         guard fields.has("departure") else { return }
         let stored: MoveFields = try fields.fields("departure")
         departure = Departure(lsn: try stored.number("lsn"), microseconds: try stored.read("time", \.intValue))

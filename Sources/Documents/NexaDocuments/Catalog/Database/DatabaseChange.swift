@@ -118,7 +118,8 @@ struct DatabaseChange {
         // Below 2.0, a leader may create a successor that takes the same lineage for its id.
         let isUnique: Bool = view.placement(of: name) == nil || catalog.clusterVersion.stored >= .release20
         let id: String? = isUnique ? entry.id.text : nil
-        DatabaseEnd.note(database: name, id: id, at: catalog.clock.microseconds()).withUnsafeBytes { batch.note($0) }
+        DatabaseEnd.note(database: name, id: id, revisions: view.finalRevisions(of: name), at: catalog.clock.microseconds())
+            .withUnsafeBytes { batch.note($0) }
         CatalogRecord.key(.database, name.utf8).withUnsafeBytes { batch.delete(key: $0) }
     }
 }

@@ -4,7 +4,7 @@ import NexaWire
 
 /// The catalog entry of a database.
 ///
-///     {created_at, id?, named_at?, limits?, revision_base?}
+///     {created_at, id?, named_at?, limits?, revision_base?, earlier_bases?}
 ///
 /// Without `id`, the id is the lineage of the name's placement, or else derived from `created_at`.
 /// Without `named_at`, that is the LSN of the entry: the record that gives a database its name
@@ -17,8 +17,10 @@ package struct DatabaseEntry: Equatable, Sendable {
     /// never too early.
     package internal(set) var namedAt: LSN = 0
     package var limits = TenantLimits()
-    /// What a rename or a restore has carried over from a placement.
+    /// What a rename, a swap or a restore has carried over from a placement.
     package var revisionBase: RevisionBase = .zero
+    /// What `revisionBase` was earlier under this name.
+    var revisions = RevisionHistory()
     /// In microseconds since 1970.
     let createdAt: Int64
     private var storesID: Bool
@@ -34,11 +36,13 @@ package struct DatabaseEntry: Equatable, Sendable {
         guard let map = try? MessagePackValue(decoding: value), let createdAt = map["created_at"]?.intValue else { return nil }
         let id: DatabaseID? = map["id"]?.stringValue.flatMap(DatabaseID.init(text:))
         guard id != nil || map["id"] == nil, let namedAt = Self.number(map["named_at"], or: lsn),
-            let base = Self.number(map["revision_base"], or: 0).flatMap({ RevisionBase($0) })
+            let base = Self.number(map["revision_base"], or: 0).flatMap({ RevisionBase($0) }),
+            let revisions = try? RevisionHistory(MoveFields(map))
         else { return nil }
         let isDefault: Bool = name == CatalogView.defaultDatabase
         self.init(id: isDefault ? .ofDefault : id, createdAt: createdAt)
         (self.namedAt, limits, revisionBase) = (isDefault ? 0 : namedAt, TenantLimits(in: map), base)
+        self.revisions = revisions
     }
 
     private static func number(_ value: MessagePackValue?, or absent: UInt64) -> UInt64? {
@@ -51,7 +55,7 @@ package struct DatabaseEntry: Equatable, Sendable {
         if storesID { fields.append(.init("id", .string(id.text))) }
         if namedAt > 0 { fields.append(.init("named_at", .uint(namedAt))) }
         if revisionBase != .zero { fields.append(.init("revision_base", .uint(revisionBase.value))) }
-        return MessagePackValue.map(fields + limits.entries).encoded()
+        return MessagePackValue.map(fields + revisions.entries + limits.entries).encoded()
     }
 
     /// Both clusters of a move know the lineage, so their copies have one id even if neither stores it.
@@ -63,7 +67,7 @@ package struct DatabaseEntry: Equatable, Sendable {
     /// The entry where the placement of its name does not accompany it: it stores what that has told.
     func detached(revisionBase: RevisionBase) -> DatabaseEntry {
         var entry: DatabaseEntry = self
-        (entry.storesID, entry.revisionBase) = (true, revisionBase)
+        (entry.storesID, entry.revisionBase, entry.revisions) = (true, revisionBase, RevisionHistory())
         return entry
     }
 
