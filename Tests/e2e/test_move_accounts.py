@@ -287,6 +287,24 @@ def test_a_former_owner_keeps_its_history_from_the_users_of_a_successor(sites: S
     assert ask(a, wire.SUBSCRIBE_CHANGES, database="shop", resume_after=token).code is None
 
 
+@pytest.mark.parametrize("returns", [False, True])
+def test_a_database_that_is_replaced_during_a_move_keeps_its_history_from_the_successor(sites: Sites, returns: bool) -> None:
+    a, b, c = sites(3, "--auth", "off")
+    token = admin(a, wire.SUBSCRIBE_CHANGES, database="shop")["resume_token"]
+    admin(a, wire.CREATE, **ORDERS, data={"secret": 1})
+    move(a, b, **ROOT)
+    steps = Steps(b, a if returns else c).copy()
+    admin(b, wire.DROP_DATABASE, database="shop")
+    admin(b, wire.CREATE, **ORDERS, data={})
+    if not returns:
+        steps.copy().fence().ready().release().adopt()
+        assert admin(c, wire.COUNT, **ORDERS)["count"] == 1
+        assert admin(c, wire.MOVE_STATUS, database="shop")["placement"]["first_generation"] == 1
+    admin(b if returns else c, wire.CREATE_USER, username="eve", password=PASSWORD, databases={"shop": "read"})
+    with log_in(a, "eve") as eve:
+        assert eve.ask(wire.SUBSCRIBE_CHANGES, {"database": "shop", "resume_after": token}).code == "TOKEN_LOST"
+
+
 def test_changes_on_both_clusters_at_once_leave_one_password(sites: Sites) -> None:
     nodes = sites()
     move(*nodes, **ROOT)

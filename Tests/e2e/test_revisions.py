@@ -291,6 +291,24 @@ def test_events_keep_their_revisions_when_a_renamed_database_loses_its_name(pair
         sell(target, 1, database="store")
 
 
+@pytest.mark.parametrize("swap", [False, True])
+def test_a_rename_or_swap_during_a_move_arrives_with_its_revisions(pair: Pair, last: int, swap: bool) -> None:
+    target, source = pair
+    sell(source, 1, database="other")
+    steps = Steps(source, target, "other").copy()
+    held = sell(source, 1)[0]
+    with source.wire() as link:
+        if not swap:
+            link.ok(wire.DROP_DATABASE, database="other")
+        link.ok(wire.RENAME_DATABASE, database="shop", to="other", swap=swap)
+    assert steps.ask(wire.MOVE_OUT_FENCE).code == "CONFLICT"
+    steps.copy().fence().ready().release().adopt()
+    with target.wire() as link:
+        assert link.ok(wire.READ, STOCK, database="other", key="tea")["sold"] == 201
+    # The target's own log is longer than `last`.
+    assert revision(target, database="other") > held + last
+
+
 def test_a_follower_has_the_revisions_of_its_leader(make_node: Callable[..., Node], cluster: Callable[..., Cluster]) -> None:
     source, target = make_node("source").start(), cluster(2)
     last = sell(source, 40)[-1]

@@ -34,7 +34,7 @@ extension Catalog {
                 try addEntry(header, of: database, to: batch)
                 try addCollections(&rest, of: database, &progress, to: batch)
                 MoveProgress.store(progress, of: database, in: batch)
-                return placement
+                return placement.map(header.raising)
             }
         } while !rest.isEmpty
         let collections: [Collection] = view.collections(of: database) ?? []

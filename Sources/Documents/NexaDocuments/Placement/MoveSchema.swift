@@ -13,6 +13,9 @@ package struct MoveHeader: MoveRecord {
     package let collectionCount: Int
     /// The indexes that the source is building.
     package let buildingCount: Int
+    /// What a drop, rename or swap may have raised since the target has copied the placement.
+    private(set) var firstGeneration: UInt64 = 0
+    private(set) var revisionBase: RevisionBase = .zero
 
     init(of database: String, in view: CatalogView, buildingCount: Int) throws(DocumentError) {
         guard let entry = view.database(database) else { throw Catalog.noSuchDatabase(database) }
@@ -23,26 +26,43 @@ package struct MoveHeader: MoveRecord {
             case .limits: limits = entry.limits
             // In `accounts`, the pages and the chunks.
             case .grants, .collections, .indexes, .channels: break
+            case .placement:
+                firstGeneration = view.placement(of: database)?.firstGeneration ?? 0
+                revisionBase = view.revisionBaseForMove(of: database)
             // With the cutover.
-            case .consumers, .streams, .placement: break
+            case .consumers, .streams: break
             case .idempotencyRecords, .leases, .moveProgress, .meters: preconditionFailure("no step of a move carries \(kind)")
             }
         }
     }
 
     package init(_ fields: MoveFields) throws(DocumentError) {
-        try fields.checkNames("id", "limits", "accounts", "collections", "building")
+        try fields.checkNames("id", "limits", "accounts", "collections", "building", "first_generation", "revision_base")
         _ = try fields.fields("limits")
         id = try fields.read("id") { $0.stringValue.flatMap(DatabaseID.init(text:)).flatMap { $0 == .ofDefault ? nil : $0 } }
         (limits, accounts) = (TenantLimits(in: fields.map), try fields.value("accounts"))
         (collectionCount, buildingCount) = (Int(try fields.number("collections")), Int(try fields.number("building")))
+        if fields.has("first_generation") { firstGeneration = try fields.number("first_generation") }
+        if fields.has("revision_base") {
+            let base: UInt64 = try fields.number("revision_base")
+            revisionBase = try fields.read("revision_base") { _ in RevisionBase(base) }
+        }
     }
 
     package var value: MessagePackValue {
         [
             "id": .string(id.text), "limits": limits.value, "accounts": accounts.value,
             "collections": .int(Int64(collectionCount)), "building": .int(Int64(buildingCount)),
+            "first_generation": .uint(firstGeneration), "revision_base": .uint(revisionBase.value),
         ]
+    }
+
+    /// The placement of the import that gets this schema.
+    func raising(_ placement: Placement) -> Placement {
+        var next: Placement = placement
+        next.firstGeneration = max(placement.firstGeneration, min(firstGeneration, placement.generation))
+        next.revisionBase = placement.revisionBase.map { max($0, revisionBase) }
+        return next
     }
 }
 

@@ -73,10 +73,11 @@ extension Catalog {
         return result == before.users[name] ? before.lsn : try store([name: result], .disk)
     }
 
-    /// Takes the `Placement.firstGeneration` that has arrived through `link`. An import has its source's.
+    /// Takes the `Placement.firstGeneration` that has arrived through `link`. If it is new to a
+    /// `ready` copy, the source has lifted the fence, so nothing depends on that placement's LSN.
     package func noteFirstGeneration(_ generation: UInt64, through link: AccountLink) throws(DocumentError) {
         try changePlacement(of: link.database) { current, _ in
-            guard var next = current, next.phase == .released, next.sharedSecret == link.secret else { return current }
+            guard var next = current, !next.servesReads, next.sharedSecret == link.secret else { return current }
             next.firstGeneration = max(next.firstGeneration, min(generation, next.generation))
             return next
         }
