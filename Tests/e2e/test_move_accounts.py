@@ -120,6 +120,50 @@ def test_a_first_grant_does_not_take_over_an_account_of_the_same_name(sites: Sit
     assert all(each.code == "CONFLICT" and "another account" in each.value["error"] for each in (altered, created))
 
 
+@pytest.mark.parametrize("databases", [{"shop": "read"}, {"shop": "read", "depot": "read"}])
+def test_a_creation_does_not_replace_a_namesake_with_only_moved_databases(sites: Sites, databases: dict) -> None:
+    a, b = sites()
+    admin(a, wire.CREATE_DATABASE, database="depot")
+    for database in ("shop", "depot"):
+        move(a, b, database=database, **ROOT)
+    admin(a, wire.CREATE_USER, username="carol", password="of a", databases={"home": "read"})
+    admin(b, wire.CREATE_USER, username="carol", password="of b", databases=databases)
+    admin(a, wire.DELETE_USER, username="carol")
+    refused = ask(a, wire.CREATE_USER, username="carol", password="of a", databases={"shop": "read"})
+    assert refused.code == "CONFLICT" and "another account" in refused.value["error"]
+    assert users(b)["carol"] == databases and accepts(b, username="carol", password="of b")
+
+
+def test_a_repeated_creation_replaces_all_that_the_failed_one_has_left(sites: Sites) -> None:
+    a, b, c = sites(3)
+    for database, owner in (("depot", b), ("shop", b), ("yard", c)):
+        if database != "shop":
+            admin(a, wire.CREATE_DATABASE, database=database)
+        move(a, owner, database=database, **ROOT)
+    c.stop()
+    grants = {"shop": "read", "yard": "read"}
+    assert ask(a, wire.CREATE_USER, username="carol", password="first", databases=grants | {"depot": "read"}).code == "CONFLICT"
+    assert users(b)["carol"] == {"depot": "read", "shop": "read"}
+    c.start()
+    admin(a, wire.CREATE_USER, username="carol", password="second", databases=grants)
+    assert users(b)["carol"] == {"shop": "read"} and accepts(b, username="carol", password="second")
+
+
+def test_two_accounts_of_one_name_are_not_merged_by_their_grants(sites: Sites) -> None:
+    a, b = sites()
+    move(a, b, **ROOT)
+    admin(b, wire.CREATE_USER, username="ann", password="of b", role="read")
+    admin(b, wire.CHANGE_PASSWORD, username="ann", new_password="of b")
+    admin(a, wire.CREATE_USER, username="ann", password="of a", databases={"shop": "read", "home": "read"})
+    restriction = {"username": "ann", "databases": {"shop": "read", "depot": "read"}}
+    assert ask(b, wire.ALTER_USER, **restriction).code == "CONFLICT"
+    assert detach(b, "ann") == 0
+    admin(b, wire.ALTER_USER, **restriction)
+    with log_in(a, "ann", password="of a") as ann:
+        assert ann.ask(wire.CHANGE_PASSWORD, {"username": "ann", "new_password": "taken"}).code == "CONFLICT"
+    assert accepts(b, username="ann", password="of b")
+
+
 @pytest.mark.parametrize("change", [{"role": "admin"}, {"all_databases": True}])
 def test_an_account_with_copies_gets_no_rights_in_all_databases(sites: Sites, change: dict) -> None:
     a, b = sites()

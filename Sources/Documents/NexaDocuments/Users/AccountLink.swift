@@ -19,16 +19,19 @@ package struct AccountLink: Equatable, Sendable {
     let isHolder: Bool
     /// The account's grants under this name are those in the linked database.
     let carriesGrants: Bool
+    /// The first generation that this cluster has owned, which tells it from the other owners.
+    let origin: UInt64?
 
     init(_ database: String, _ placement: Placement) {
         (self.database, secret, generation) = (database, placement.sharedSecret, placement.generation)
         (clusters, isHolder, carriesGrants) = (placement.linkedClusters, placement.phase != .released, true)
+        origin = placement.owned.keys.min()
     }
 
     init(_ database: String, _ kept: KeptLink) {
         (self.database, secret, generation) = (database, kept.secret, kept.generation)
         clusters = kept.cluster.isEmpty ? [] : [Cluster(addresses: kept.cluster, leadsToOwner: true)]
-        (isHolder, carriesGrants) = (false, kept.redirects)
+        (isHolder, carriesGrants, origin) = (false, kept.redirects, nil)
     }
 }
 

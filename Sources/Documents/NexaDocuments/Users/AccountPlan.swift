@@ -123,7 +123,8 @@ package struct AccountPlan: Equatable, Sendable {
     ) {
         guard !links.isEmpty else { return }
         if !deliveries.isEmpty { lastStamp += 1 }
-        let update = AccountUpdate(action, of: user, replacing: before, stamp: lastStamp)
+        let origin: UInt64? = action == .grant(.creating) ? links[0].origin : nil
+        let update = AccountUpdate(action, of: user, replacing: before, stamp: lastStamp, origin: origin)
         deliveries += links.map { Delivery(update: update, link: $0) }
     }
 

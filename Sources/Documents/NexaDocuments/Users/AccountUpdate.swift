@@ -29,7 +29,7 @@ package struct AccountUpdate: Equatable, Sendable {
     }
 
     enum Granting: String, Sendable {
-        /// The account is new, so a copy is what a failed attempt has left.
+        /// The account is new. It replaces only what a failed attempt on the same cluster has left.
         case creating
         /// The account has had no grant in the database, so no move has merged it with another.
         case linking
@@ -53,9 +53,11 @@ package struct AccountUpdate: Equatable, Sendable {
     private let passwordSince: Int64
     /// The sender's account has had no grants, so no move has merged it with a namesake.
     private let isSeparate: Bool
+    /// Of a creation: the `AccountLink.origin` of the cluster that got the command.
+    private let origin: UInt64?
 
-    init(_ action: Action, of user: User, replacing before: User?, stamp: Int64) {
-        (self.action, self.stamp) = (action, stamp)
+    init(_ action: Action, of user: User, replacing before: User?, stamp: Int64, origin: UInt64? = nil) {
+        (self.action, self.stamp, self.origin) = (action, stamp, origin)
         passwordSince = before.map { $0.passwordChangedAt ?? $0.createdAt } ?? 0
         isSeparate = !(before ?? user).isRestricted
         var account = User(name: user.name, role: .read, passwordHash: "", createdAt: user.createdAt)
@@ -92,14 +94,14 @@ package struct AccountUpdate: Equatable, Sendable {
             // A cluster without users asks for no login.
             guard !account.databases.isEmpty, !view.users.isEmpty else { return nil }
             guard view.users.count < User.countMax else { throw Catalog.tooManyUsers }
-            return stamped(account)
+            return granted(account, through: link)
         }
+        guard !wouldTakeOver(user, through: link) else { throw Self.namesake(user.name) }
         let takesGrants: Bool = concernsGrants && user.isRestricted && user.createdAt == account.createdAt
         guard takesGrants || reaches(user, through: link) else {
             if link.isHolder { try checkSeparate(user, in: link.database) }
             return user
         }
-        guard !wouldTakeOver(user, in: view) else { throw Self.namesake(user.name) }
         guard !wouldRenewGrants(of: user, through: link) else {
             throw DocumentError(
                 .conflict,
@@ -116,15 +118,23 @@ package struct AccountUpdate: Equatable, Sendable {
         // A merged account stays for its own databases.
         case .remove: return user.leaving(link.database).map(stamped)
         case .grant where account.databases.isEmpty: return user.leaving(link.database).map(stamped)
-        case .grant(.creating) where user.leaving(link.database) == nil: return stamped(account)
+        case .grant(.creating) where user.createdAt != account.createdAt: return granted(account, through: link)
         case .grant(.adding): user.databases.merge(account.databases) { $1 }
-        case .grant: user.replaceGrants(in: link.database, by: account.databases)
+        case .grant:
+            user.replaceGrants(in: link.database, by: account.databases)
+            return granted(user, through: link)
         }
         return stamped(user)
     }
 
+    private func granted(_ user: User, through link: AccountLink) -> User {
+        var user: User = stamped(user)
+        if let origin { user.origins[link.database] = origin } else { user.origins = [:] }
+        return user
+    }
+
     private func reaches(_ user: User, through link: AccountLink) -> Bool {
-        user.isLinked(through: link, to: account) && (!isSeparate || user.createdAt == account.createdAt)
+        user.isLinked(through: link, to: account) && (user.createdAt == account.createdAt || !(isSeparate || user.isDetached))
     }
 
     /// Whether the sender still has grants that have ended here, and would open a successor.
@@ -133,12 +143,17 @@ package struct AccountUpdate: Equatable, Sendable {
             && user.keptLinks[link.database]?.secret == link.secret && !user.hasGrants(in: link.database)
     }
 
-    /// Whether a first grant meets another account, which the next update would give the sender's
-    /// password. What a failed creation has left has grants only in databases that have moved.
-    private func wouldTakeOver(_ user: User, in view: CatalogView) -> Bool {
-        guard user.createdAt != account.createdAt else { return false }
-        if action == .grant(.creating) { return user.grantedDatabases.contains { view.placement(of: $0) == nil } }
-        return action == .grant(.linking)
+    /// Whether a first grant meets another account that is linked. The two would then pass for merged,
+    /// and the user of either could set the password of both.
+    private func wouldTakeOver(_ user: User, through link: AccountLink) -> Bool {
+        guard user.createdAt != account.createdAt, !user.isDetached, user.isLinked(through: link, to: account) else {
+            return false
+        }
+        guard action == .grant(.creating) else { return action == .grant(.linking) }
+        let isLeftover: Bool =
+            origin != nil && user.origins[link.database] == origin && user.keptLinks.isEmpty
+            && user.grantedDatabases.isSubset(of: user.origins.keys)
+        return !isLeftover
     }
 
     /// The owner of the database has an account of the same name that is no copy, which an update
@@ -200,7 +215,7 @@ extension AccountUpdate: MoveRecord {
             }
         return [
             "action": .string(name), "parts": parts.moveValue, "account": account.value, "stamp": .int(stamp),
-            "password_since": .int(passwordSince), "separate": .bool(isSeparate),
+            "password_since": .int(passwordSince), "separate": .bool(isSeparate), "origin": origin.map { .uint($0) } ?? .null,
         ]
     }
 
@@ -215,6 +230,7 @@ extension AccountUpdate: MoveRecord {
         // A stamp leaves room for those that follow it.
         let stamp: Int64 = try fields.read("stamp") { $0.intValue.flatMap { (1..<1 << 60).contains($0) ? $0 : nil } }
         (self.action, isSeparate) = (action, fields.flag("separate"))
+        origin = fields.has("origin") ? try fields.number("origin") : nil
         (self.stamp, passwordSince) = (stamp, try fields.read("password_since", \.intValue))
         account = AccountUpdate(action, of: user, replacing: nil, stamp: stamp).account
         // A login with an empty hash is taken for that of a member.

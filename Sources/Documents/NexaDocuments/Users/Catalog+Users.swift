@@ -54,6 +54,7 @@ extension Catalog {
             throw AccountUpdate.overtaken(edit.name)
         }
         if before.users[edit.name] != nil || delivered != nil { after?.changedAt = plan.lastStamp }
+        after?.origins = [:]
         return try store([edit.name: after], durability)
     }
 
@@ -88,7 +89,7 @@ extension Catalog {
         changes.lock()
         defer { changes.unlock() }
         guard var user = view.users[name] else { throw Self.noSuchUser(name) }
-        user.isDetached = true
+        (user.isDetached, user.origins) = (true, [:])
         return ("Changes of '\(name)' now apply only to this cluster", try store([name: user], .disk))
     }
 

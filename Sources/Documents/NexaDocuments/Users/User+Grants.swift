@@ -37,7 +37,7 @@ extension User {
     func copy(for database: String) -> User {
         var copy: User = self
         (copy.databases, copy.isRestricted) = (grants(in: database), true)
-        (copy.isDetached, copy.imported, copy.keptLinks) = (false, [], [:])
+        (copy.isDetached, copy.imported, copy.keptLinks, copy.origins) = (false, [], [:], [:])
         return copy
     }
 

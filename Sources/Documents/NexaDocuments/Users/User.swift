@@ -31,6 +31,9 @@ package struct User: Equatable, Sendable {
     var imported: Set<String> = []
     /// The ways to its copies that its grants no longer show, by the name of the database.
     var keptLinks: [String: KeptLink] = [:]
+    /// Of a copy that another cluster's CREATE_USER has made: that cluster's `AccountLink.origin`, by
+    /// database. Emptied by a later change of its grants, and by any command on this cluster.
+    var origins: [String: UInt64] = [:]
 
     /// What is kept of an API key.
     package struct StoredKey: Equatable, Sendable {
@@ -112,6 +115,9 @@ extension User {
         if changedAt > 0 { entries.append(.init("changed_at", .int(changedAt))) }
         if isDetached { entries.append(.init("detached", true)) }
         if !imported.isEmpty { entries.append(.init("imported", imported.sorted().moveValue)) }
+        if !origins.isEmpty {
+            entries.append(.init("origins", .map(origins.sorted { $0.key < $1.key }.map { .init($0.key, .uint($0.value)) })))
+        }
         if !keptLinks.isEmpty {
             entries.append(.init("links", .map(keptLinks.sorted { $0.key < $1.key }.map { .init($0.key, $0.value.value) })))
         }
@@ -140,6 +146,10 @@ extension User {
         (changedAt, isDetached) = (map["changed_at"]?.intValue ?? 0, map["detached"] == true)
         guard (0...Int64(MoveFields.numberMax)).contains(changedAt) else { return nil }
         imported = Set(map["imported"]?.arrayValue?.compactMap(\.stringValue) ?? [])
+        for entry in map["origins"]?.mapValue ?? [] {
+            guard let database = entry.key.stringValue, let origin = entry.value.intValue, origin >= 0 else { return nil }
+            origins[database] = UInt64(origin)
+        }
         for entry in map["links"]?.mapValue ?? [] {
             guard let database = entry.key.stringValue, let link = try? KeptLink(MoveFields(entry.value)) else { return nil }
             keptLinks[database] = link
