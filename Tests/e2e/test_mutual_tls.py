@@ -54,7 +54,7 @@ NOT_CONNECTING = {"serve", "witness", "demo", "help", "check", "cluster detach",
                   "backup delete", "bench engine", "bench documents", "dump wal", "dump sst", "dump manifest", "rollback list",
                   "rollback export"}
 #: These need two clusters.
-OF_A_DIRECTORY = {"move", "directory list", "directory balance", "directory drain", "directory remove"}
+OF_A_DIRECTORY = {"move", "directory list", "directory balance", "directory drain", "directory skip", "directory remove"}
 #: The arguments of the others, in an order in which each succeeds.
 CONNECTING = {
     "ping": "{at}",
@@ -75,6 +75,7 @@ CONNECTING = {
     "user passwd": "app --new-password-file {dir}/password {at}",
     "user role": "app write {at}",
     "user key": "app {at}",
+    "user detach": "app {at}",
     "user remove": "app {at}",
     "backup create": "{dir}/manual --name one {at}",
     "backup restore": "{dir}/manual one --collection c --into restored --scratch-dir {dir} {at}",
@@ -179,6 +180,7 @@ def test_databases_move_within_a_directory_that_demands_certificates(directory, 
         tool_ok("directory", *arguments, *directory.flags, *client.options)
     assert b.stop() == 0
     directory.wait_open(1)
+    assert "no rebuild waits" in tool("directory", "skip", f"127.0.0.1:{b.port}", *directory.flags, *client.options).stderr
     tool_ok("directory", "remove", f"127.0.0.1:{b.port}", *directory.flags, *client.options)
     with a.wire() as link:
         assert link.ok(wire.COUNT, database="shop", collection="c")["count"] == 1

@@ -101,7 +101,7 @@ class Recovery:
         self.check(app)
 
     def rename_database(self, app: Application, name: str) -> None:
-        """There and back. The limits go along."""
+        """There and back. The limits go along, and the consumer ends."""
         self.streams.expire(app, name)
         spare = app.spare_name()
         with_directory(lambda: app.admin.rename_database(app.database, spare))
@@ -109,6 +109,7 @@ class Recovery:
         assert_same(read_all(lambda: app.admin.collection(name, database=spare).find({})), app.model[name].documents, spare)
         self.expect_arrival(app, spare)
         with_directory(lambda: app.admin.rename_database(spare, app.database))
+        self.streams.replace_consumer(app)
         self.check(app)
 
     def expect_arrival(self, app: Application, database: str) -> None:

@@ -149,6 +149,12 @@ class Streams:
             self.consumer.acknowledge()
         self.consumer.restart()
 
+    def replace_consumer(self, app: Application) -> None:
+        """The rename of its database has ended it."""
+        self.consumer.stream.close()
+        assert CONSUMER not in {each["name"] for each in app.db.list_consumers()}
+        self.consumer = LiveQuery(self.rng, self.consumer.collection, consumer=CONSUMER)
+
     def follow(self, app: Application, _: str = "") -> None:
         """The change stream, up to a marker, yields the model. Expired documents may await their
         delete."""
