@@ -29,6 +29,7 @@ def test_sigterm_transfers_the_leadership_before_the_process_ends(cluster):
 @pytest.mark.parametrize("is_chained", [False, True])
 def test_a_refused_connection_starts_an_election(cluster, is_chained):
     c = cluster(3, *PATIENT)
+    c.wait(lambda: all(node.votes() for node in c.nodes), "members that vote")
     if is_chained:
         assert c[2].stop() == 0
         c[2].follows = c[1].address
