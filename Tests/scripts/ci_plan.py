@@ -15,9 +15,9 @@ ALWAYS = ("lint", "released-manual", "freed-arrays")
 #: The stages of each share, together if they need the same build. With three shares, six runs
 #: cover all of them even if every second run repeats its predecessor's.
 SHARES = (
-    ("checked-swift", "langchain", "odms", "spark"),
+    ("checked-swift", "langchain", "odms", "spark", "fuzz-smoke"),
     ("client-swift", "client-go", "client-java", "client-rust", "round-trips", "released-removals"),
-    ("client-javascript", "fuzz-smoke", "swift-vectors", "console", "packages"),
+    ("client-javascript", "swift-vectors", "console", "packages"),
 )
 #: End-to-end files go to these by hash; the checked build fills most of the first share.
 FILE_SHARES = (1, 2)
