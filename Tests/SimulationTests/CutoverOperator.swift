@@ -186,7 +186,7 @@ struct CutoverOperator {
             guard bug != .leaveImport else { return nil }
             try drop(holdings[index], given: holdings[owner], &world)
         case .forget(let index): try drop(holdings[index], given: nil, isForced: true, &world)
-        case .settled, .vacant, .noCopy, .nameTaken: return nil
+        case .settled, .vacant, .noCopy, .ended, .nameTaken: return nil
         }
         next.holdings = []
         return next

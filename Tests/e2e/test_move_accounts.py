@@ -1,13 +1,15 @@
 """A change of an account applies on every cluster that shares one of its databases, or it fails."""
 import contextlib
+import shutil
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
 from rig import wire
 from rig.moves import Steps, address, move, run_move
-from rig.node import Node, tool
+from rig.node import Node, tool, tool_ok
 from rig.ports import free_ports
 from rig.tenants import PASSWORD, add_user, log_in, secure
 
@@ -347,6 +349,83 @@ def test_a_database_that_is_replaced_during_a_move_keeps_its_history_from_the_su
     admin(b if returns else c, wire.CREATE_USER, username="eve", password=PASSWORD, databases={"shop": "read"})
     with log_in(a, "eve") as eve:
         assert eve.ask(wire.SUBSCRIBE_CHANGES, {"database": "shop", "resume_after": token}).code == "TOKEN_LOST"
+
+
+def replace_tenant(owner: Node) -> None:
+    admin(owner, wire.DROP_DATABASE, database="shop")
+    admin(owner, wire.CREATE, **ORDERS, data={})
+    admin(owner, wire.CREATE_USER, username="eve", password=PASSWORD, role="write", databases={"shop": "write"})
+
+
+def may_read(node: Node, name: str) -> bool:
+    with log_in(node, name) as link:
+        code = link.ask(wire.COUNT, ORDERS).code
+    assert code in (None, "FORBIDDEN")
+    return code is None
+
+
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_a_kept_copy_is_reinstated_only_with_its_own_grants(sites: Sites, is_replaced: bool) -> None:
+    a, b = sites()
+    move(a, b, **ROOT)
+    if is_replaced:
+        replace_tenant(b)
+    recover = ("--recover", "--lost", address(b))
+    b.kill()
+    done = run_move(a, *recover, **ROOT)
+    if is_replaced:
+        assert (done.returncode, "dropped or renamed" in done.stderr) == (4, True), done.stderr
+        assert ask(a, wire.COUNT, **ORDERS).code == "MOVED"
+        done = run_move(a, *recover, "--force", **ROOT)
+        assert not may_read(a, "eve")
+    assert done.returncode == 0, done.stderr
+    assert (admin(a, wire.COUNT, **ORDERS)["count"], may_read(a, "bob")) == (1, not is_replaced)
+    admin(a, wire.ALTER_USER, username="bob", databases={"shop": "read"})
+    assert run_move(a, *recover, **ROOT).returncode == 0
+    assert may_read(a, "bob")
+
+
+@pytest.mark.parametrize("is_ready", [False, True])
+def test_a_reinstated_import_is_closed_to_the_users_of_another_database(sites: Sites, is_ready: bool) -> None:
+    a, b = sites(2, "--auth", "off")
+    move(a, b, **ROOT)
+    replace_tenant(b)
+    assert run_move(a, "--drop-copy", "--force", **ROOT).returncode == 0
+    steps = Steps(b, a).copy()
+    if is_ready:
+        steps.fence().ready()
+    b.kill()
+    done = run_move(a, "--recover", "--lost", address(b), **ROOT)
+    assert done.returncode == 0, done.stderr
+    assert ("shop" in users(a).get("bob", {}), may_read(a, "eve")) == (False, is_ready)
+
+
+def restore_from_before(node: Node, repository: Path, events: Callable[[], object]) -> None:
+    tool_ok("backup", "create", str(repository), "--name", "nightly", "--port", str(node.port), **ROOT)
+    events()
+    node.kill()
+    shutil.rmtree(node.data)
+    tool_ok("backup", "restore", str(repository), "nightly", str(node.data))
+    node.start()
+
+
+def test_the_grants_of_a_restored_source_do_not_open_a_successor_that_moves_there(sites: Sites, tmp_path: Path) -> None:
+    a, b = sites()
+    restore_from_before(a, tmp_path / "backups", lambda: (move(a, b, **ROOT), replace_tenant(b)))
+    for arguments in (("--recover", "--to", address(b)), ("--drop-copy", "--force")):
+        assert run_move(a, *arguments, **ROOT).returncode == 0
+    move(b, a, **ROOT)
+    assert (may_read(a, "eve"), "shop" in users(a).get("bob", {})) == (True, False)
+
+
+def test_an_owner_that_is_restored_from_before_a_drop_takes_no_grant_of_the_successor(sites: Sites, tmp_path: Path) -> None:
+    a, b = sites()
+    move(a, b, **ROOT)
+    restore_from_before(b, tmp_path / "backups", lambda: replace_tenant(b))
+    done = run_move(a, "--recover", **ROOT)
+    assert (done.returncode, "before it was dropped" in done.stderr) == (0, True), done.stderr
+    assert ask(a, wire.ALTER_USER, username="eve", databases={"shop": "write", "other": "read"}).code == "CONFLICT"
+    assert list(users(b)) == ["bob"]
 
 
 def test_changes_on_both_clusters_at_once_leave_one_password(sites: Sites) -> None:

@@ -152,6 +152,7 @@ def test_a_lost_target_is_replaced_by_the_kept_copy_and_gives_way_when_it_return
     refused(source, "--recover", "--lost", address(target), saying="not lost")
     target.kill()
     refused(source, "--drop-copy", saying="cannot connect", code=5)
+    refused(source, "--drop-copy", saying="--recover --lost", code=5)
     refused(source, "--recover", saying=f"--lost {address(target)}", code=5)
     assert state(source, "--recover", "--lost", address(target))["generation"] == 2
     assert state(source, "--recover", "--lost", address(target))["generation"] == 2
@@ -269,6 +270,22 @@ def test_a_copy_stays_until_its_consumers_have_left(pair: Pair) -> None:
         link.ok(wire.ADVANCE_CONSUMER, database="shop", name="billing", resume_after=end.value["resume_token"])
     state(source, "--drop-copy")
     assert source.metric("nexadb_consumers") == 0
+
+
+@pytest.mark.parametrize("returns", [False, True])
+def test_a_copy_stays_for_a_consumer_that_has_yet_to_arrive(pair: Pair, make_node: MakeNode, returns: bool) -> None:
+    first, middle = pair
+    last = first if returns else start(make_node, "third")
+    with first.wire() as link:
+        link.ok(wire.CREATE_CONSUMER, database="shop", name="billing")
+    move(first, middle)
+    insert(middle, "unread")
+    move(middle, last)
+    for action in ("--drop-copy", "--forget"):
+        refused(middle, action, "--retry-for", "0.1", saying="billing")
+    with last.wire() as link:
+        link.ok(wire.DROP_CONSUMER, database="shop", name="billing")
+    assert not state(middle, "--drop-copy")["has_data"]
 
 
 def test_a_recovery_takes_a_generation_above_that_of_the_directory(directory: Directory) -> None:

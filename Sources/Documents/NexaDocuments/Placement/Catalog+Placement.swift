@@ -23,6 +23,7 @@ extension Catalog {
         let new: Placement? = completing(try change(old, batch), replacing: old)
         let key: [UInt8] = CatalogRecord.key(.placement, database.utf8)
         if new != old, let new {
+            if old?.phase == .released, new.isImport, new.owned.isEmpty { outdateGrants(in: database, to: batch) }
             put(key, new.value.encoded(), to: batch)
         } else if new != old {
             if let old { endAccounts(of: database, after: old, to: batch) }

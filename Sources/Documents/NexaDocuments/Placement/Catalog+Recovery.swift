@@ -19,6 +19,7 @@ extension Catalog {
     }
 
     /// As `changePlacement`, and frees what a move holds: the source's WAL and the target's progress.
+    /// A copy that is reinstated loses the grants that may be those of another database.
     @discardableResult
     package func endMove(of database: String, _ change: (Placement?) throws(DocumentError) -> Placement?)
         throws(DocumentError) -> (placement: Placement?, lsn: LSN)
@@ -28,6 +29,9 @@ extension Catalog {
             guard let current, next != current else { return next }
             if current.servesReads { ConsumerTable.delete(Consumer.moveName, in: database, after: engine.newestLSN, in: batch) }
             if current.isImport { MoveProgress.store(nil, of: database, in: batch) }
+            if let owner = next, owner.servesReads, !current.servesReads {
+                endForeignGrants(in: database, reinstating: current, as: owner, to: batch)
+            }
             return next
         }
     }

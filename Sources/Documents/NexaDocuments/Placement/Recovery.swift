@@ -28,6 +28,9 @@ package struct Recovery {
         case vacant
         /// No whole copy exists, and the operator has not given the database up.
         case noCopy
+        /// The newest copy, which this cluster has kept, is of a database that was dropped or renamed
+        /// since, and the operator has not asked for it.
+        case ended(Int)
         /// Clients are sent to this cluster, which has another database under the name.
         case nameTaken(Int)
     }
@@ -43,7 +46,8 @@ package struct Recovery {
 
     /// - Parameters:
     ///   - lost: addresses of the clusters that the operator has declared lost.
-    ///   - givesUp: if no whole copy exists, the name is freed.
+    ///   - givesUp: if no whole copy exists, the name is freed. If the newest is of a database that
+    ///     has ended, it is reinstated.
     package init(_ holdings: [Holding], lost: [String] = [], givesUp: Bool = false) {
         let states: [Placement?] = holdings.map(\.state)
         let lineage: String? = states.compactMap { $0?.lineage }.first
@@ -60,9 +64,13 @@ package struct Recovery {
             guard let first = members.first else { return .vacant }
             return givesUp ? .forget(first.index) : .noCopy
         }
+        if !givesUp, let kept = winner.state.keptGeneration, kept < firstGeneration { return .ended(winner.index) }
         if winner.state.phase == .moving || winner.state.phase == .fenced { return .abort(winner.index) }
         return isUndisputed(winner.index, winner.state) ? tidying(winner.index, winner.state) : reinstating(winner.index)
     }
+
+    /// The last generation in which a cluster knows the database to have been dropped or renamed.
+    package var firstGeneration: UInt64 { members.map(\.state.firstGeneration).max() ?? 0 }
 
     /// The imports whose `isAhead` has to be found out, each with a cluster whose WAL tells.
     package var comparisons: [(copy: Int, source: Int)] {

@@ -32,6 +32,13 @@ extension Placement {
         return formerOwners[Int(kept)].contains(where: owner.formerOwners[Int(kept)].contains)
     }
 
+    /// Whether a later owner is known to have dropped or renamed the database of the kept copy.
+    package var isCopyEnded: Bool { keptGeneration.map { $0 < firstGeneration } ?? false }
+
+    /// Whether this cluster's grants under the name are known to be those of the kept copy. An owner
+    /// tells only the clusters from which it descends of a drop, and so none that has yielded.
+    package var areGrantsOfCopy: Bool { !isCopyEnded && keptGeneration.map { owned[$0] != nil } ?? false }
+
     /// This cluster gives way to `cluster`, which has or will take `generation` or a later one.
     package func yielding(to cluster: [String], generation: UInt64, keepsCopy: Bool) throws(DocumentError) -> Placement {
         var next: Placement = with(.released)
@@ -60,6 +67,8 @@ extension Placement {
         // A release or a complete import may have given the next generation to a cluster.
         try next.skip(to: max(horizon.generation, isImport ? generation + 1 : generation) + 1)
         next.owned[next.generation] = lsn
+        // The generations in between had another database.
+        if isCopyEnded { next.firstGeneration = next.generation }
         next.ticket = max(ticket, horizon.ticket)
         next.ticket = try next.nextTicket()
         next.revisionBase = try max(revisionBase ?? .beyondAnyLSN, horizon.revisionBase).next(afterLossSince: fence)

@@ -85,6 +85,22 @@ package struct AccountUpdate: Equatable, Sendable {
 
     package var concernsGrants: Bool { if case .grant = action { true } else { false } }
 
+    /// Throws if the sender knows of a drop or rename that this owner does not, as after a restore, and
+    /// passes on grants that it already had. Those may have been given in the successor.
+    package func checkTenancy(since firstGeneration: UInt64, through link: AccountLink, in view: CatalogView)
+        throws(DocumentError)
+    {
+        guard action == .grant(.replacing), !account.databases.isEmpty, link.carriesGrants,
+            let placement = view.placement(of: link.database), placement.servesReads, placement.firstGeneration < firstGeneration,
+            view.users[account.name]?.hasGrants(in: link.database) != true
+        else { return }
+        throw DocumentError(
+            .conflict,
+            "the database there is from before a drop or rename, so the grants of '\(account.name)' may be those of its "
+                + "successor: leave them out, or give them there",
+            details: [.init("reason", "separate")])
+    }
+
     /// This cluster's account after the update; nil if there is none.
     package func result(through link: AccountLink, in view: CatalogView) throws(DocumentError) -> User? {
         guard account.databases.keys.allSatisfy({ User.isGrant($0, in: link.database) }) else {

@@ -72,6 +72,36 @@ extension DatabaseChange {
 }
 
 extension Catalog {
+    /// Adds to the record that makes `copy` the owner. A cluster that does not serve a name has the
+    /// grants of every database that has had it elsewhere, since a drop is not forwarded and the grants
+    /// of a successor are. Under `changes`.
+    func endForeignGrants(in database: String, reinstating copy: Placement, as owner: Placement, to batch: WriteBatch) {
+        func isForeign(_ user: User) -> Bool {
+            guard copy.isImport else { return !copy.areGrantsOfCopy }
+            // The cutover has brought those of the copy, but a copy that is reopened can be replaced.
+            if user.imported.contains(database) { return copy.phase != .ready }
+            // Other grants have waited for the database.
+            return !copy.owned.isEmpty || user.keptLinks[database]?.redirects == true
+        }
+        let isLinked: Bool = !owner.sharedSecret.isEmpty && !owner.linkedClusters.isEmpty
+        var changed: [User] = []
+        for var user in view.users.all where user.hasGrants(in: database) && isForeign(user) {
+            user.replaceGrants(in: database, by: [:])
+            user.keptLinks[database] = isLinked ? KeptLink(secret: owner.sharedSecret) : nil
+            changed.append(user)
+        }
+        putUsers(changed, to: batch)
+    }
+
+    /// Adds to the record that begins an import onto a cluster that has yielded. That has no generation
+    /// left to show that it has had the name, so its grants would pass for ones that wait for the
+    /// database. As those of an earlier move, they end with the import. Under `changes`.
+    func outdateGrants(in database: String, to batch: WriteBatch) {
+        for var user in view.users.all where user.hasGrants(in: database) {
+            if user.imported.insert(database).inserted { putUsers([user], to: batch) }
+        }
+    }
+
     /// Adds to the record that deletes the placement `old`. It frees the name, so no grant may be left
     /// for a later database. Under `changes`.
     func endAccounts(of database: String, after old: Placement, to batch: WriteBatch) {

@@ -27,7 +27,7 @@ package struct User: Equatable, Sendable {
     var changedAt: Int64 = 0
     /// Its changes are not forwarded to other clusters.
     package internal(set) var isDetached: Bool = false
-    /// The databases in which a move to this cluster has given it grants.
+    /// The databases in which a move to this cluster has given it grants, or will replace them.
     var imported: Set<String> = []
     /// The ways to its copies that its grants no longer show, by the name of the database.
     var keptLinks: [String: KeptLink] = [:]

@@ -55,7 +55,9 @@ struct AccountCopyCommands: RequestHandler {
         }
         // Also where the update began: the owner passes it back before that leader commits it.
         if change.has("first_generation") {
-            try catalog.noteFirstGeneration(try change.number("first_generation"), through: link)
+            let first: UInt64 = try change.number("first_generation")
+            try update.checkTenancy(since: first, through: link, in: view)
+            try catalog.noteFirstGeneration(first, through: link)
         }
         if path.contains(courier.id) { return Reply(["settled": true], at: view.lsn) }
         let isSettled: Bool = view.users[name].map { update.changesWhole($0, through: link) } ?? false

@@ -102,12 +102,13 @@ struct RecoveryCommands: RequestHandler {
     // MARK: Their parts
 
     /// Refuses while a consumer of the owner has events to read that are still in this cluster's WAL.
+    /// One that is still on an earlier cluster has all of them ahead.
     private func checkReaders(_ named: [MoveConsumer], of holding: Holding, _ step: MoveStep) throws(DocumentError) {
-        guard holding.id != nil, let owned = holding.placement?.owned else { return }
+        guard holding.id != nil, let placement = holding.placement else { return }
         var behind: [Consumer] = []
         for each in named {
             let consumer: Consumer = try each.consumer(in: step.database)
-            if owned[consumer.position.generation] != nil { behind.append(consumer) }
+            if placement.neededLSN(from: consumer.position) != nil { behind.append(consumer) }
         }
         let names: [String] = consumers.lags(of: behind).filter { !$0.isLost }.map(\.consumer.name)
         guard !names.isEmpty else { return }

@@ -30,7 +30,7 @@ struct Move: ParsableCommand {
     @Flag(help: "After the loss or restore of a cluster: make the newest copy the only owner.") var recover: Bool = false
     @Option(help: ArgumentHelp("With --recover: nodes of clusters that are lost and stay stopped.", valueName: "addresses"))
     var lost: String?
-    @Flag(help: "Give up the writes, events or part of a copy that only this cluster has.")
+    @Flag(help: "Give up the writes, events or part of a copy that only this cluster has, or recover a dropped database.")
     var force: Bool = false
     @Flag(help: "Give the database's grants to the target's accounts of the same names.") var mergeUsers: Bool = false
     @Flag(help: "Move even if the target lacks accounts, or only one cluster requires a login.") var skipUserCheck: Bool = false

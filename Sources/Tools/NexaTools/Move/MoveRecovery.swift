@@ -10,7 +10,8 @@ struct MoveRecovery {
     let settler: MoveSettler
     /// Addresses of the clusters that the operator has declared lost.
     let lost: [String]
-    /// If no whole copy exists, the name is freed.
+    /// If no whole copy exists, the name is freed. If the newest is of a database that has ended, it is
+    /// reinstated.
     let givesUp: Bool
 
     private func notify(_ text: String) { settler.retry.notify(text) }
@@ -25,7 +26,13 @@ struct MoveRecovery {
             try survey.compare()
             let recovery = Recovery(survey.holdings, lost: lost, givesUp: givesUp)
             switch recovery.next {
-            case .settled(let owner): return (survey.holdings[owner], survey.holdings[0])
+            case .settled(let owner):
+                if let state = survey.holdings[owner].state, state.firstGeneration < recovery.firstGeneration {
+                    notify(
+                        "\(survey.name(of: owner)) has the database from before it was dropped or renamed, with the grants of "
+                            + "that time: drop it again if it is not wanted")
+                }
+                return (survey.holdings[owner], survey.holdings[0])
             case .vacant: return (nil, survey.holdings[0])
             case .ask(let cluster): try ask(cluster, survey)
             case let step:
@@ -104,6 +111,11 @@ struct MoveRecovery {
             notify("freed the name on \(survey.name(of: index))")
         case .noCopy:
             throw .conflict("no cluster has a whole copy: restore a backup and repeat this, or pass --force to free the name")
+        case .ended(let index):
+            throw .conflict(
+                "the database of which \(survey.name(of: index)) has kept a copy was dropped or renamed since, and the name may "
+                    + "be another tenant's: restore a backup of the last owner and repeat this, or pass --force to reinstate "
+                    + "that copy without the grants of any successor")
         case .nameTaken(let index):
             throw .conflict(
                 "\(survey.name(of: index)) has another database of this name, and gets its clients: rename or drop that")
@@ -113,6 +125,9 @@ struct MoveRecovery {
 
     private static func describe(reinstated holding: Holding) -> String {
         switch holding.state?.phase {
+        case .released? where holding.placement?.areGrantsOfCopy == false:
+            "owns the copy that it had kept; writes since it gave the database up are lost. The grants in it have ended, "
+                + "as they may be those of another database of this name"
         case .released?: "owns the copy that it had kept; writes since it gave the database up are lost"
         case .ready?: "owns the copy that it has imported; writes since that cutover began are lost"
         case .importing?:

@@ -97,7 +97,14 @@ struct MoveSettler {
                 (survey, owner) = try findOwner()
             } catch {
                 // Without a copy, only a redirect is at stake.
-                guard force, !survey.holdings[0].hasWholeCopy else { throw error }
+                guard force, !survey.holdings[0].hasWholeCopy else {
+                    if !wasReached, case .node(let cause, .target) = error, cause.code == nil {
+                        retry.notify(
+                            "nothing is deleted until the owner confirms that it has the database. Start that cluster, or if "
+                                + "it is lost and stays stopped, run --recover --lost with its address")
+                    }
+                    throw error
+                }
             }
             wasReached = true
             do throws(MoveError) {
