@@ -3,9 +3,9 @@ client writes and reads. The exit code is 1 if an error reaches it, if a write w
 a second, or if four times the collections take more than five times as long.
 
 The database has orders of about 130 bytes with one secondary index, and each further collection has
-one document, with or without an index. Each of three clients writes every 10 ms. The pause lasts from the mover's request for
-the fence to the new owner's response; the longest write is that of the whole move, as the
-application sees it.
+one document, with or without an index. Each of three clients writes every 10 ms. The pause lasts from
+the mover's request for the fence to the new owner's response; the longest write is that of the whole
+move, as the application sees it.
 """
 
 import json
