@@ -298,9 +298,35 @@ def test_http_is_redirected_to_the_gateway_of_the_owner(directory):
     http, path = Http(a), "/collections/c/a%2Fb?database=shop"
     assert http("PUT", path, {"n": 1})[0] == 307 and http.last.headers["Location"] == f"http://127.0.0.1:{b.http_port}{path}"
     assert Http(b)("PUT", path, {"n": 1})[0] == 201
-    move(b, a)
     http = Http(b)
-    wait_until(lambda: http("GET", path)[0] == 307, "a redirect after the move")
+    create_at(a, "blog")
+    wait_until(lambda: http("GET", "/collections/c/k?database=blog")[0] == 307, "the source to know the target's gateway")
+    move(b, a)
+    assert http("GET", path)[0] == 307 and http.last.headers["Location"] == f"http://127.0.0.1:{a.http_port}{path}"
+
+
+def test_an_http_retry_passes_the_owner_that_has_applied_it(directory):
+    a, b, c = directory.join("abc", "--http-port", "0")
+    create_at(a, "shop")
+    move(a, b)
+    first, between = Http(a), Http(b)
+    # All but the last read before they write. The id 7 may be a number or a string.
+    writes: list[tuple[str, str, dict, str]] = [
+        ("PUT", "/collections/h/k?database=shop", {"n": 0}, "application/json"),
+        ("PUT", "/collections/h/7?database=shop", {"n": 0}, "application/json"),
+        ("PATCH", "/collections/h/k?database=shop", {"n": 1}, "application/merge-patch+json"),
+        ("PATCH", "/collections/h/7?database=shop", {"$inc": {"n": 1}}, "application/vnd.nexadb.update+json"),
+    ]
+
+    def send(http: Http, key: str) -> list[int]:
+        return [http(method, path, body, Content_Type=kind, Idempotency_Key=key)[0] for method, path, body, kind in writes]
+
+    assert send(between, "once") == [201, 201, 200, 200]
+    move(b, c)
+    wait_until(lambda: first("GET", writes[0][1])[1]["generation"] == 2, "the first cluster to know the newest owner")
+    assert send(first, "once") == [307] * 4 and first.last.headers["Location"].startswith(f"http://127.0.0.1:{b.http_port}/")
+    assert send(between, "once") == [201, 201, 200, 200]
+    wait_until(lambda: send(between, "new") == [307] * 4, "redirects of new writes")
 
 
 def test_a_cluster_keeps_its_place_through_a_failover_with_a_login_in_etcd(directory, tmp_path):

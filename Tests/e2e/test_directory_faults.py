@@ -133,6 +133,18 @@ def test_a_restored_cluster_redirects_what_has_moved_and_keeps_its_copy(director
     assert json.loads(run_move(a, "--json").stdout)["has_data"]
 
 
+def test_the_list_does_not_count_a_restored_cluster_twice(directory):
+    [a] = directory.join("a")
+    create_at(a, "shop")
+    back_up(a)
+    expire_lease(directory, restore(a))
+    a.start()
+    wait_until(lambda: count(a) == 1, "the restored cluster to serve")
+    directory.wait_open(1)
+    listed: list[dict] = directory.json("list")["clusters"]
+    assert sorted((each["state"], each["database_count"]) for each in listed) == [("open", 1), ("silent", 0)]
+
+
 def test_a_restored_cluster_does_not_serve_what_has_moved_under_another_name(directory):
     a, b = directory.join("ab")
     create_at(a, "shop")

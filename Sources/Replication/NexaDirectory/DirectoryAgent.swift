@@ -82,6 +82,13 @@ package final class DirectoryAgent: Sendable {
 
     package func cachedEntry(of database: String) -> DirectoryEntry? { state.with { $0.cache[database].entry } }
     package func cachedCluster(_ id: String) -> DirectoryCluster? { state.with { $0.cache.clusters[id] } }
+    /// The cluster with one of the addresses that held its lease at the last read.
+    package func reportingCluster(at addresses: [String]) -> DirectoryCluster? {
+        state.with { shared in
+            shared.cache.clusters.values.first { $0.freeByteCount != nil && $0.addresses.contains(where: addresses.contains) }
+        }
+    }
+
     /// Why lookups wait although etcd responds.
     package var doubt: String? { state.with { $0.cache.doubt } }
 

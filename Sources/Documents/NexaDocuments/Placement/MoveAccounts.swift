@@ -71,7 +71,9 @@ package struct MoveAccounts: MoveRecord {
                 return user
             }
             guard merges else {
-                throw conflict("The target has another account named '\(user.name)': --merge-users gives it the grants")
+                throw conflict(
+                    "The target has another account named '\(user.name)': --merge-users gives it the grants. If the two belong "
+                        + "to different tenants, replace one by an account of another name instead")
             }
             return known
         }

@@ -37,7 +37,9 @@ struct AccountCopyCommands: RequestHandler {
             guard replicationState.leads else { throw DocumentError(.notLeader, "This node is not the leader") }
             // It still redirects the account's clients, so the sender must not pass it over.
             if let placement = view.placement(of: database), placement.phase == .released, placement.sharedSecret.isEmpty {
-                throw DocumentError(.forbidden, "The cluster has no secret for the database, as after a restore")
+                throw DocumentError(
+                    .forbidden, "The cluster has no secret for the database, as after a restore",
+                    details: [.init("reason", "restored")])
             }
             throw DocumentError(
                 .forbidden, "This cluster shares no database with this secret", details: [.init("reason", "secret")])

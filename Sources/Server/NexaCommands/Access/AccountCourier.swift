@@ -165,6 +165,10 @@ final class AccountErrand: Sendable {
                 "The change of '\(name)' must also apply on \(addresses), which has the database '\(delivery.link.database)', "
                     + "but \(refusal.message). To change an account here alone, run `nexadb user detach \(name)`",
                 details: details)
+        case "restored":
+            throw delivery.link.failure(
+                at: cluster, of: name, because: "that has no secret for the database, as after a restore",
+                remedy: "To change the accounts on each cluster separately")
         case "cluster", "overtaken": throw DocumentError(.conflict, "On \(addresses): \(refusal.message)", details: details)
         default: throw failure(delivery, cluster, refusal.message)
         }

@@ -130,23 +130,26 @@ extension Executor {
     }
 
     /// The redirect for a database that takes part in a move. The directory may know a later owner,
-    /// and the cluster in between may be gone.
+    /// and the cluster in between may be gone. HTTP is led through that cluster while it reports,
+    /// because a retry begins at the first URL again, and its `op_id` may be recorded there.
     func redirect(_ database: String, _ placement: Placement) -> DocumentError {
+        // Known before the database's entry names it.
+        let peer: DirectoryCluster? = membership.directory?.reportingCluster(at: placement.peer)
+        let next: [MessagePackValue.Entry] = peer.flatMap { $0.id == membership.directoryID ? nil : Self.gateway(of: $0) } ?? []
         guard placement.phase == .released, let (cluster, generation) = listedOwner(of: database),
             generation >= placement.generation
-        else { return placement.redirect(database) }
-        if cluster.addresses.contains(where: placement.peer.contains) {
-            return placement.redirect(database, Self.gateway(of: cluster))
-        }
+        else { return placement.redirect(database, next) }
+        let http: [MessagePackValue.Entry] = next.isEmpty ? Self.gateway(of: cluster) : next
+        if cluster.addresses.contains(where: placement.peer.contains) { return placement.redirect(database, http) }
         // A cluster that has yielded knows better than an entry of that generation which names a lost
         // cluster, or its own former id.
         if placement.continuation == nil, generation == placement.generation {
             let own: [String] = membership.directoryID.flatMap { membership.directory?.cachedCluster($0) }?.addresses ?? []
             if cluster.freeByteCount == nil || cluster.addresses.contains(where: own.contains) {
-                return placement.redirect(database)
+                return placement.redirect(database, next)
             }
         }
-        return Placement.moved(database, "has moved to", cluster.addresses, generation, Self.gateway(of: cluster))
+        return Placement.moved(database, "has moved to", cluster.addresses, generation, http)
     }
 
     /// Nil unless the directory is known to name another cluster. Does not wait.

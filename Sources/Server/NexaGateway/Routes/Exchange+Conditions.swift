@@ -36,7 +36,8 @@ extension Exchange {
         do throws(Problem) {
             revision = try await document(target, id: id, status: 200).revision
         } catch {
-            guard error.status == 404 else { throw error }
+            let isApplied: Bool = try await isAppliedHere(despite: error, target)
+            guard isApplied || error.status == 404 else { throw error }
             revision = nil
         }
         if let revision, allowed.contains(revision) { return revision }

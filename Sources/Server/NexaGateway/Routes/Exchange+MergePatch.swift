@@ -49,7 +49,8 @@ extension Exchange {
             return DocumentPatch(target: target, id: id, changes: changes, hash: hash)
         }
         do throws(Problem) { return try await apply(patch, byteCount: text.readableBytes) } catch {
-            let mayBeRetry: Bool = error.status == 404 || error.status == 412 || error.isOfOtherRequest
+            let isApplied: Bool = try await isAppliedHere(despite: error, target)
+            let mayBeRetry: Bool = isApplied || error.status == 404 || error.status == 412 || error.isOfOtherRequest
             guard mayBeRetry, request.headers.contains(.idempotencyKey), let first = try await firstAnswer(to: patch) else {
                 throw error
             }

@@ -125,7 +125,10 @@ extension Exchange {
         var read = nodeRequest(.read)
         read.add(target, self)
         read.add("key", id: id)
-        return try await ask(read.frame()).type == .success
+        do throws(Problem) { return try await ask(read.frame()).type == .success } catch {
+            guard try await isAppliedHere(despite: error, target) else { throw error }
+            return false
+        }
     }
 }
 

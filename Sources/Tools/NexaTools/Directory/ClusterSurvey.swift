@@ -35,6 +35,9 @@ struct ClusterSurvey {
         usleep(UInt32(seconds * 1e6))
         return zip(clusters, begun).map { cluster, start in
             var survey = ClusterSurvey(cluster: cluster)
+            // What responds at its address is its successor, as after a restore.
+            let isReplaced: Bool = clusters.contains { $0.freeByteCount != nil && $0.succeeds(cluster) }
+            if isReplaced { return survey }
             do throws(ClientError) {
                 let (leader, before) = try start.get()
                 try survey.read(leader, since: before)
