@@ -99,7 +99,7 @@ private final class Target {
 
     /// Whatever the target accepts can be moved on, and can be read by a client.
     func apply(_ payload: UnsafeRawBufferPointer) {
-        var changes = MoveChanges(places: [collection.id: 1])
+        var changes = MoveChanges(of: collection.database, places: [collection.id: 1])
         if changes.add(payload) { _ = changes.write(to: MoveChunk(), from: 0) }
         guard (try? ChunkWriter(worker).write(payload, to: [collection])) != nil else { return }
         let (copy, removal, output) = (MoveChunk(), WriteBatch(reserve: 256), OutputBytes())

@@ -329,6 +329,28 @@ def test_an_http_retry_passes_the_owner_that_has_applied_it(directory):
     wait_until(lambda: send(between, "new") == [307] * 4, "redirects of new writes")
 
 
+def test_an_http_retry_is_not_applied_by_a_later_owner(directory):
+    a, b, c = directory.join("abc", "--http-port", "0")
+    create_at(a, "shop")
+    move(a, b)
+    paths: list[str] = ["/collections/h/k?database=shop", "/databases/shop/collections/h/documents/k"]
+    assert Http(b)("PUT", paths[0], {"n": 0})[0] == 201
+
+    def increment(node, path: str, key: str) -> tuple:
+        return Http(node)("PATCH", path, {"$inc": {"n": 1}}, Content_Type="application/vnd.nexadb.update+json", Idempotency_Key=key)
+
+    assert [increment(b, path, "once")[0] for path in paths] == [200, 200]
+    # Back to the first cluster, and on to one that has never met the cluster with the records.
+    for source, target in ((b, a), (a, c)):
+        move(source, target)
+        for path in paths:
+            response: tuple = increment(target, path, "once")
+            assert (response[0], response[1]["applied"]) == (410, True)
+    assert increment(c, paths[0], "new")[0] == 200
+    with c.wire() as link:
+        assert link.ok(wire.COUNT, database="shop", collection="h", filters={"n": 3})["count"] == 1
+
+
 def test_a_cluster_keeps_its_place_through_a_failover_with_a_login_in_etcd(directory, tmp_path):
     [a], password = directory.join("a"), tmp_path / "password"
     password.write_text(PASSWORD)

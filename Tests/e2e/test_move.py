@@ -449,7 +449,7 @@ def test_mistakes_are_refused_before_anything_changes(pair, make_node):
     assert "abort that move first" in run_move(source, "--to", address(make_node("fourth").start())).stderr
     for entries in (b"\x01", b"\x01\x05\x00\x00\x00\x01k\x02\x00\x80", b"\x02\x05\x00\x00\x00\x09k", b"\x02\x05\x00\x00\x00\x00n", b"\x02\x04\x00\x00\x00\x01"):
         assert steps.ask(wire.MOVE_IN_WRITE, entries=entries, staged=0, progress=steps.progress).code == "BAD_REQUEST"
-    for kind, places in itertools.product((wire.MOVE_OUT_SCAN, wire.MOVE_IN_HASH), ([], [0], [2], [1] * 1001)):
+    for kind, places in itertools.product((wire.MOVE_OUT_SCAN, wire.MOVE_IN_HASH), ([], [0, 1], [2], [1] * 1001)):
         assert steps.ask(kind, places=places, after_key=b"").value["field"] == "places"
     for collections in ([], steps.schema["collections"] * 2):
         assert steps.ask(wire.MOVE_IN_SCHEMA, header=steps.schema["header"], collections=collections, progress=steps.progress).code == "BAD_REQUEST"

@@ -44,8 +44,8 @@ def test_small_collections_share_their_steps(pair, is_indexed):
     source, target = pair
     fill(source, 1_200, is_indexed)
     move(source, target)
-    # A chunk has up to 1,000 collections, and is read once to copy it and once to verify it.
-    assert [requests(source, name) for name in ("MOVE_OUT_SCHEMA", "MOVE_OUT_SCAN")] == [1, 4]
+    # A chunk has up to 1,000 collections, and is read once to copy it and once to verify it. One more has the receipts.
+    assert [requests(source, name) for name in ("MOVE_OUT_SCHEMA", "MOVE_OUT_SCAN")] == [1, 5]
     assert [requests(target, name) for name in ("MOVE_IN_SCHEMA", "MOVE_IN_HASH")] == [1, 2]
     with target.wire() as link:
         for number in range(1_200):

@@ -73,12 +73,16 @@ package struct OperationID {
     /// The key may be followed by a digest that stands for the write's data in its fingerprint. A
     /// client needs that if it computes the data from a read, because its retry has other data.
     static let digestByteCount: Int = 8
+    /// Last may come the tag of the write's database, which asks for a `Receipt`.
+    static let tagByteCount: Int = 4
     package let bytes: UnsafeRawBufferPointer
 
     package init?(_ bytes: UnsafeRawBufferPointer) {
-        guard bytes.count == Self.byteCount || bytes.count == Self.byteCount + Self.digestByteCount else { return nil }
+        guard (bytes.count &- Self.byteCount) & ~(Self.digestByteCount | Self.tagByteCount) == 0 else { return nil }
         self.bytes = bytes
     }
+
+    var hasTag: Bool { bytes.count & Self.tagByteCount != 0 }
 
     var hash: UInt64 { nexa_xxh3(bytes.baseAddress, Self.byteCount, 0) }
 }
@@ -98,8 +102,8 @@ package struct OperationNote {
         self.id = id
         self.kind = kind
         let seed = nexa_xxh3(key.baseAddress, key.count, names &+ UInt64(kind.rawValue))
-        let body =
-            id.bytes.count > OperationID.byteCount ? UnsafeRawBufferPointer(rebasing: id.bytes[OperationID.byteCount...]) : body
+        let end: Int = OperationID.byteCount + OperationID.digestByteCount
+        let body = id.bytes.count >= end ? UnsafeRawBufferPointer(rebasing: id.bytes[OperationID.byteCount..<end]) : body
         fingerprint = nexa_xxh3(body.baseAddress, body.count, seed)
     }
 

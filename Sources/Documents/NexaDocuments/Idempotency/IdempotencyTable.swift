@@ -69,6 +69,14 @@ package final class IdempotencyTable: Sendable {
     /// The newest period. Stable while an operation latch is held.
     var period: UInt32 { newestPeriod.load(ordering: .acquiring) }
 
+    /// The older one first.
+    var retainedPeriods: Range<UInt32> {
+        let newest: UInt32 = period
+        return (max(newest, 2) - 1)..<(newest + 1)
+    }
+
+    var windowMicroseconds: Int64 { options.windowMicroseconds }
+
     /// Adds a write's record to its batch. The caller holds the operation's latch.
     func remember(
         _ note: OperationNote, outcome: UnsafeRawBufferPointer, at microseconds: Int64, _ durability: Durability,
@@ -82,7 +90,23 @@ package final class IdempotencyTable: Sendable {
                 UnsafeMutableRawBufferPointer(rebasing: value[IdempotencyRecord.headerByteCount...]).copyMemory(from: outcome)
             }
         }
-        byteCount.add(IdempotencyRecord.keyByteCount + valueByteCount, ordering: .relaxed)
+        let receiptByteCount: Int = note.id.hasTag ? Receipt.put(note.id, period: period, at: microseconds, in: batch) : 0
+        byteCount.add(IdempotencyRecord.keyByteCount + valueByteCount + receiptByteCount, ordering: .relaxed)
+    }
+
+    /// Adds the receipts of a `MoveChunk` to the newest period. The caller syncs the WAL.
+    func adopt(_ receipts: ArraySlice<NexaStorage.BatchOperation>) throws(DocumentError) {
+        if isDue { try DocumentError.mapping { () throws(StorageError) in try rotate() } }
+        // Any latch keeps a rotation out.
+        try latches.withLatch(0) { () throws(DocumentError) -> Void in
+            let (batch, start): (WriteBatch, [UInt8]) = (WriteBatch(reserve: 4 << 10), IdempotencyRecord.start(ofPeriod: period))
+            for receipt in receipts {
+                let key: [UInt8] = start + Array(receipt.key[start.count...])
+                key.withUnsafeBytes { batch.put(key: $0, value: receipt.value) }
+            }
+            _ = try DocumentError.mapping { () throws(StorageError) in try engine.commit(batch, durability: .os) }
+            byteCount.add(receipts.count * (Receipt.keyByteCount + Receipt.valueByteCount), ordering: .relaxed)
+        }
     }
 
     package func noteRepeat() { repeats.add(1, ordering: .relaxed) }

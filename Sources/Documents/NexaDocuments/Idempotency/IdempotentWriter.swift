@@ -62,7 +62,7 @@ package struct IdempotentWriter {
     }
 
     /// Runs `body` under the operation's latch with its record, or nil if it is new. Throws
-    /// BAD_REQUEST like `once`.
+    /// BAD_REQUEST like `once`, and like `checkReceipt`.
     package func withOperation<Result>(
         _ note: OperationNote, _ options: WriteOptions, _ body: (RememberedOperation?) throws(DocumentError) -> Result
     ) throws(DocumentError) -> Result {
@@ -72,7 +72,10 @@ package struct IdempotentWriter {
             do { try table.rotate() } catch { throw DocumentError(error) }
         }
         func decide() throws(DocumentError) -> Result {
-            guard let remembered = try find(note.id, mayBlock: options.mayBlock) else { return try body(nil) }
+            guard let remembered = try find(note.id, mayBlock: options.mayBlock) else {
+                if note.id.hasTag { try checkReceipt(of: note.id, mayBlock: options.mayBlock) }
+                return try body(nil)
+            }
             guard remembered.kind == note.kind, remembered.fingerprint == note.fingerprint else {
                 throw DocumentError(
                     .badRequest, "This 'op_id' was used for another request: a retry must be the same write of the same data",

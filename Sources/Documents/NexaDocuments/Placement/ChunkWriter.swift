@@ -30,7 +30,10 @@ package struct ChunkWriter {
 
     /// `collections` are in the order of the schema. The caller syncs the WAL.
     package func write(_ chunk: UnsafeRawBufferPointer, to collections: [Collection]) throws(DocumentError) {
-        let (emptied, entries): ([UInt64], [Entry]) = try parse(chunk, collections)
+        let (emptied, entries, receipts) = try parse(chunk, collections)
+        for first in stride(from: 0, to: receipts.count, by: Self.entryCountMax) {
+            try worker.store.idempotency.adopt(receipts[first...].prefix(Self.entryCountMax))
+        }
         worker.changes.batch.passesFence = true
         defer { worker.changes.batch.passesFence = false }
         for place in emptied { try empty(place, of: collections) }
@@ -58,14 +61,20 @@ package struct ChunkWriter {
     }
 
     private func parse(_ chunk: UnsafeRawBufferPointer, _ collections: [Collection]) throws(DocumentError)
-        -> (emptied: [UInt64], entries: [Entry])
+        -> (emptied: [UInt64], entries: [Entry], receipts: [NexaStorage.BatchOperation])
     {
         var (entries, cursor): ([Entry], BatchCursor) = ([], BatchCursor(chunk))
         var (keys, emptied): (Set<[UInt8]>, Set<UInt64>) = ([], [])
+        var receipts: [NexaStorage.BatchOperation] = []
         while !cursor.isAtEnd {
-            guard let operation = try? cursor.next(), let place = MoveChunk.collectionID(ofKey: operation.key),
-                collections.indices.contains(Int(place) - 1)
-            else { throw Self.malformed }
+            guard let operation = try? cursor.next() else { throw Self.malformed }
+            if operation.kind == .put, Receipt.isKey(operation.key), operation.value.count == Receipt.valueByteCount {
+                receipts.append(operation)
+                continue
+            }
+            guard let place = MoveChunk.collectionID(ofKey: operation.key), collections.indices.contains(Int(place) - 1) else {
+                throw Self.malformed
+            }
             if operation.kind == .rangeDelete {
                 guard entries.isEmpty, MoveChunk.emptiedID(by: operation) != nil else { throw Self.malformed }
                 emptied.insert(UInt64(place))
@@ -92,7 +101,7 @@ package struct ChunkWriter {
                     collection: collection, key: key, value: operation.kind == .put ? operation.value : .none,
                     isChannel: isChannel))
         }
-        return (emptied.sorted(), entries)
+        return (emptied.sorted(), entries, receipts)
     }
 
     private func write(_ entries: [Entry]) throws(DocumentError) {

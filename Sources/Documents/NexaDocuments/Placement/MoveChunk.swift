@@ -6,7 +6,7 @@ import NexaWire
 
 /// Documents and channels on their way to another cluster, in the format of a batch. Each key occurs
 /// once. In place of a collection's id it has the collection's place in the schema, from 1. Range
-/// deletes come first, and each empties a collection.
+/// deletes come first, and each empties a collection. A `Receipt` has the place 0, and may recur.
 package struct MoveChunk {
     /// A chunk ends with the entry that reaches this size.
     package static let byteCountMax: Int = 2 << 20
@@ -47,7 +47,7 @@ package struct MoveChunk {
     }
 
     /// An empty `value` deletes. Whether a document has replaced another is a fact of one store only.
-    fileprivate func add(_ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, place: UInt32) {
+    func add(_ key: UnsafeRawBufferPointer, _ value: UnsafeRawBufferPointer, place: UInt32) {
         Self.withKey(key, in: place) { placed in
             guard !value.isEmpty else { return batch.delete(key: placed) }
             batch.put(key: placed, valueByteCount: value.count) { copy in
@@ -129,6 +129,8 @@ package struct MoveChanges {
 
     /// By collection id.
     private let places: [UInt32: UInt32]
+    /// Of the database's receipts.
+    private let tag: [UInt8]
     private var entries: [Entry] = []
     private var positions: [[UInt8]: Int] = [:]
     /// The places of the collections whose content a record has replaced. Such a collection keeps its
@@ -136,7 +138,7 @@ package struct MoveChanges {
     private var emptied: Set<UInt32> = []
     package private(set) var byteCount: Int = 0
 
-    package init(places: [UInt32: UInt32]) { self.places = places }
+    package init(of database: String, places: [UInt32: UInt32]) { (self.places, tag) = (places, Receipt.tag(of: database)) }
 
     package var isEmpty: Bool { entries.isEmpty && emptied.isEmpty }
 
@@ -150,8 +152,7 @@ package struct MoveChanges {
                 for position in entries.indices where entries[position].place == place { entries[position].value = [] }
             }
             // Any other range delete belongs to a drop, which the schema shows.
-            guard operation.kind != .rangeDelete, let place = MoveChunk.collectionID(ofKey: operation.key).flatMap({ places[$0] })
-            else { continue }
+            guard operation.kind != .rangeDelete, let place = place(ofKey: operation.key) else { continue }
             let (key, value): ([UInt8], [UInt8]) = (Array(operation.key), operation.kind == .put ? Array(operation.value) : [])
             byteCount += key.count + value.count
             if let position = positions[key] {
@@ -164,6 +165,10 @@ package struct MoveChanges {
             entries.append(Entry(key: key, place: place, value: value, replaces: replaces))
         }
         return true
+    }
+
+    private func place(ofKey key: UnsafeRawBufferPointer) -> UInt32? {
+        Receipt.isKey(key, tag: tag) ? Receipt.place : MoveChunk.collectionID(ofKey: key).flatMap { places[$0] }
     }
 
     /// Fills `chunk` from the entry `offset` on. Returns the next offset, or 0 after the last entry.

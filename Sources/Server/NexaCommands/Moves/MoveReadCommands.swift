@@ -44,8 +44,15 @@ struct MoveReadCommands: RequestHandler {
     func scan(_ request: MoveOutScan, _ step: MoveStep) throws(DocumentError) -> MoveOutScan.Response {
         let collections: [Collection] = try listing(step, ticket: request.ticket, digest: request.digest).collections
         let chunk = MoveChunk()
-        let (finishedCount, lastKey, lsn) = try chunk.scan(
-            request.places, of: collections, after: request.afterKey, through: request.through ?? .max, engine)
+        let last: LSN = request.through ?? .max
+        let (finishedCount, lastKey, lsn): (Int, [UInt8], LSN)
+        if request.places == [UInt64(Receipt.place)] {
+            (finishedCount, lastKey, lsn) = try chunk.scanReceipts(
+                of: step.database, after: request.afterKey, through: last, worker)
+        } else {
+            (finishedCount, lastKey, lsn) = try chunk.scan(
+                request.places, of: collections, after: request.afterKey, through: last, engine)
+        }
         // A collection may have been dropped or replaced before the snapshot.
         catalog.waitForChange()
         _ = try listing(step, ticket: request.ticket, digest: request.digest)
@@ -74,7 +81,7 @@ struct MoveReadCommands: RequestHandler {
                 return current
             }
         }
-        var changes = MoveChanges(places: listing.places)
+        var changes = MoveChanges(of: step.database, places: listing.places)
         let (before, end) = try collect(&changes, after: start, through: min(committed, request.through ?? .max))
         let chunk = MoveChunk()
         let next: Int = changes.write(to: chunk, from: Int(request.part))

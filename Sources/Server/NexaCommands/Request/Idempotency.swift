@@ -44,6 +44,7 @@ extension RequestHandler {
             let names = fields.requestedNames(session)
             return .dropped(database: names.database, name: names.collection)
         }
+        try IdempotentWriter(worker).checkReceipt(of: operation, mayBlock: mayBlock)
         return create ? try collection(call, session, create: true, missing: missing) : nil
     }
 }

@@ -65,7 +65,7 @@ extension Exchange {
         }
     }
 
-    private var pathDatabase: String? {
+    var pathDatabase: String? {
         switch route {
         case .collections(let database), .batch(let database): database
         case .database(let name), .databaseStatistics(let name): name

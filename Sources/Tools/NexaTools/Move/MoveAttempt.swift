@@ -55,6 +55,10 @@ struct MoveAttempt {
             try copy.copyChunk()
             for _ in 0..<Self.logChunkCountMax { if try copy.follow() { break } }
         }
+        while let key = copy.receiptKey {
+            try copy.copyReceipts(after: key)
+            if copy.receiptKey != nil { try copy.follow() }
+        }
         try follow(through: copy.progress.consistentLSN, .following)
         while copy.progress.part > 0 { try copy.follow() }
         // An index that the source is building ends with another schema.

@@ -19,6 +19,8 @@ final class MoveCopy {
     /// written since, and does not chase the end of a collection that grows.
     private var replayStart: LSN = 0
     private var order = MoveOrder()
+    /// The last receipt that was copied, and nil after all. The replay brings those of later writes.
+    private(set) var receiptKey: [UInt8]? = []
     private var retainedAt: ContinuousClock.Instant?
 
     init(
@@ -62,6 +64,15 @@ final class MoveCopy {
         progress.consistentLSN = max(progress.consistentLSN, chunk.lsn)
         progress.copiedCount += chunk.count
         try write(chunk.entries)
+    }
+
+    func copyReceipts(after key: [UInt8]) throws(MoveError) {
+        let chunk: MoveOutScan.Response = try source.run(
+            MoveOutScan(
+                ticket: ticket, digest: digest, places: [UInt64(Receipt.place)], afterKey: key, through: replayStart,
+                hashes: false))
+        if !chunk.entries.isEmpty { try write(chunk.entries) }
+        receiptKey = chunk.finished == 0 ? chunk.lastKey : nil
     }
 
     /// Compares the hashes of one chunk. `follow` takes the target to the LSN at which the source has read.

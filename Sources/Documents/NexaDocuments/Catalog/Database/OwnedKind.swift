@@ -5,6 +5,7 @@
 /// list out, and the manual's table of it is checked against it.
 package enum OwnedKind: String, CaseIterable, Sendable {
     case collections, indexes, channels, limits, grants, consumers, streams
+    /// A move leaves them, and takes a copy of each `Receipt` along.
     case idempotencyRecords = "idempotency records"
     case leases = "snapshot leases"
     case placement
