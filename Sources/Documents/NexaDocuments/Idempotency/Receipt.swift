@@ -21,8 +21,8 @@ package enum Receipt {
     static let keyByteCount: Int = tagOffset + OperationID.tagByteCount + OperationID.byteCount
     static let valueByteCount: Int = 8
 
-    /// The gateway computes the same. A collision only makes a move carry more.
-    static func tag(of database: String) -> [UInt8] {
+    /// A collision only makes a move carry more.
+    package static func tag(of database: String) -> [UInt8] {
         let hash: UInt64 = Array(database.utf8).withUnsafeBytes { nexa_xxh3($0.baseAddress, $0.count, 0) }
         return CatalogRecord.bytes(of: UInt32(truncatingIfNeeded: hash))
     }

@@ -3,6 +3,7 @@
 
 import CSupport
 import HTTPTypes
+import NexaDocuments
 import NexaWire
 
 extension NodeRequest {
@@ -45,15 +46,13 @@ extension NodeRequest {
         add("op_id", binary: try Self.operationID(key, exchange, part: part) + suffix + Self.tag(exchange))
     }
 
-    /// Names the database as `Receipt.tag` does, so that its later owners learn of the write. A retry at the first URL may reach
-    /// one of them.
+    /// Names the database, so that its later owners learn of the write. A retry at the first URL may
+    /// reach one of them.
     private static func tag(_ exchange: Exchange) -> [UInt8] {
         var database: String? = exchange.pathDatabase ?? exchange.database
         if case .databaseRename(let renamed) = exchange.route { database = renamed }
         // The default database does not move.
-        guard var name = database else { return [] }
-        let hash: UInt64 = name.withUTF8 { nexa_xxh3($0.baseAddress, $0.count, 0) }
-        return withUnsafeBytes(of: UInt32(truncatingIfNeeded: hash).bigEndian) { Array($0) }
+        return database.map(Receipt.tag(of:)) ?? []
     }
 
     /// Adds only what the answer waits for, to a write that is applied once without an operation id.
