@@ -124,7 +124,7 @@ def test_a_former_owner_serves_the_history_only_of_the_same_database(make_node, 
         put(other, "second")
         grant(other, "ann")
         move(away, home, *admin)
-    assert keys(login(home, "ann"), resume_after=token, **SHOP) == ["HISTORY_LOST" if is_dropped else "first"]
+    assert keys(login(home, "ann"), resume_after=token, **SHOP) == ["TOKEN_LOST" if is_dropped else "first"]
 
 
 def test_a_follower_keeps_a_predecessors_history_too(cluster, tmp_path) -> None:

@@ -335,7 +335,7 @@ def test_a_former_owner_keeps_its_history_from_the_users_of_a_successor(sites: S
 
 @pytest.mark.parametrize("returns", [False, True])
 def test_a_database_that_is_replaced_during_a_move_keeps_its_history_from_the_successor(sites: Sites, returns: bool) -> None:
-    a, b, c = sites(3, "--auth", "off")
+    a, b, c = sites(3, "--auth", "transitional")
     token = admin(a, wire.SUBSCRIBE_CHANGES, database="shop")["resume_token"]
     admin(a, wire.CREATE, **ORDERS, data={"secret": 1})
     move(a, b, **ROOT)
@@ -387,7 +387,7 @@ def test_a_kept_copy_is_reinstated_only_with_its_own_grants(sites: Sites, is_rep
 
 @pytest.mark.parametrize("is_ready", [False, True])
 def test_a_reinstated_import_is_closed_to_the_users_of_another_database(sites: Sites, is_ready: bool) -> None:
-    a, b = sites(2, "--auth", "off")
+    a, b = sites(2, "--auth", "transitional")
     move(a, b, **ROOT)
     replace_tenant(b)
     assert run_move(a, "--drop-copy", "--force", **ROOT).returncode == 0
