@@ -97,15 +97,20 @@ package final class OpenTransaction: Sendable {
                 "read keys", manager.readByteCountMax, "transaction-read-bytes", "read fewer documents, or make it read-only")
         }
         try memory.grow(to: written + read)
-        guard written + read > Self.allowanceByteCount, case let added = context.memoryByteCount - charge.byteCount, added > 0
+        guard Self.needsCharge(transaction), case let added = context.memoryByteCount - charge.byteCount, added > 0
         else { return }
         try manager.charge(added, to: charge.database, capacity: context.accountant.policy.capacity)
         charge.byteCount += added
     }
 
-    /// Its work memory is charged to the database of its first permitted statement.
-    package func noteStatement(in database: () -> String) {
-        lock.withLock { if charge.database.isEmpty, charge.byteCount == 0 { charge.database = database() } }
+    /// Whether `transaction` has outgrown the memory that is charged to nobody.
+    package static func needsCharge(_ transaction: Transaction) -> Bool {
+        transaction.workspace.writes.byteCount + transaction.readByteCount > allowanceByteCount
+    }
+
+    /// Its work memory is charged to the first database that is named here.
+    package func chargeMemory(to database: String) {
+        lock.withLock { if charge.database.isEmpty, charge.byteCount == 0 { charge.database = database } }
     }
 
     /// Ends an active transaction because of `cause`, which later requests report.

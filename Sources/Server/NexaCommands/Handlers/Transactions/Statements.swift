@@ -46,13 +46,23 @@ struct Statements: RequestHandler {
             defer { call.transaction = nil }
             try checkStatement(call.type, payload)
             try executor.admit(&call, payload, session, task, isStatement: true)
-            open.noteStatement { fields.databaseOfCollection(session) }
+            defer { if OpenTransaction.needsCharge(transaction) { charge(open, &session) } }
             if executor.membership.directory != nil { open.isPlaced.store(true, ordering: .relaxed) }
             return try executor.dispatch(&call, payload, &session, nil, output)
         }
         if case .responded = outcome { return .responded(hold: 0, commitCount: 0) }
-        if case .work(let work) = outcome { work.transaction = open }
+        if case .work(let work) = outcome {
+            work.transaction = open
+            charge(open, &session)
+        }
         return outcome
+    }
+
+    /// For a permitted statement that needs work memory, or may in a later slice. `session` is `inout`
+    /// so that the caller does not copy it.
+    @inline(never)
+    private func charge(_ open: OpenTransaction, _ session: inout Session) {
+        open.chargeMemory(to: fields.databaseOfCollection(session))
     }
 
     /// Runs a statement, or one slice of it. A write that fails aborts the transaction, because part

@@ -67,9 +67,9 @@ struct TransactionCommands: RequestHandler {
                 transaction, id: id, leadership: leadership, retry: options.retry,
                 claimed: options.retry.isStarving || call.wait.claimOwner != nil ? targets : [], deadline: deadline, manager,
                 worker.store.memory
-            ) { [running, shares = executor.tenants.transactionShares] in
+            ) { [running, shares = tenant == nil ? nil : executor.tenants.transactionShares] in
                 running.remove(id)
-                if let tenant { shares.remove(id, of: tenant) }
+                if let tenant { shares?.remove(id, of: tenant) }
             }
             if let tenant {
                 executor.tenants.transactionShares.add(id, of: tenant) { [weak open] in
