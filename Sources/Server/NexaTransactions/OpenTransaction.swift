@@ -66,14 +66,25 @@ package final class OpenTransaction: Sendable {
         DocumentError(.transactionAborted, "The transaction is not open on this connection: it has ended, or BEGIN has failed")
     }
 
-    /// The transaction, if it is active and within its limits; otherwise it is aborted.
+    /// The transaction, if it is active and within its time; otherwise it is aborted.
     @discardableResult
-    package func check() throws(DocumentError) -> Transaction {
+    package func check() throws(DocumentError) -> Transaction { try check(then: { _ throws(DocumentError) in }) }
+
+    /// Follows each statement or slice, since only those make it grow. Its work memory is charged to
+    /// the `database` of the first one that needs any.
+    package func checkSize(chargingTo database: () -> String) throws(DocumentError) {
+        _ = try check(then: { transaction throws(DocumentError) in try enforceSize(of: transaction, database) })
+    }
+
+    @inline(__always)
+    private func check(then enforce: (Transaction) throws(DocumentError) -> Void) throws(DocumentError) -> Transaction {
         do throws(DocumentError) {
             return try lock.withLock { () throws(DocumentError) in
                 switch state {
                 case .active(let transaction):
-                    try enforceLimits(transaction)
+                    if MonotonicClock.nanoseconds() >= context.deadline { throw timeout }
+                    if let name = transaction.invalidated { throw error(for: TransactionConflict(name, .catalog)) }
+                    try enforce(transaction)
                     return transaction
                 case .committing: throw Self.notOpen
                 case .ended(let error): throw error
@@ -85,9 +96,7 @@ package final class OpenTransaction: Sendable {
         }
     }
 
-    private func enforceLimits(_ transaction: Transaction) throws(DocumentError) {
-        if MonotonicClock.nanoseconds() >= context.deadline { throw timeout }
-        if let name = transaction.invalidated { throw error(for: TransactionConflict(name, .catalog)) }
+    private func enforceSize(of transaction: Transaction, _ database: () -> String) throws(DocumentError) {
         let (written, read): (Int, Int) = (transaction.workspace.writes.byteCount, transaction.readByteCount)
         if written > manager.writeByteCountMax {
             throw Self.tooLarge("writes", manager.writeByteCountMax, "transaction-write-bytes", "split it")
@@ -97,20 +106,11 @@ package final class OpenTransaction: Sendable {
                 "read keys", manager.readByteCountMax, "transaction-read-bytes", "read fewer documents, or make it read-only")
         }
         try memory.grow(to: written + read)
-        guard Self.needsCharge(transaction), case let added = context.memoryByteCount - charge.byteCount, added > 0
+        guard written + read > Self.allowanceByteCount, case let added = context.memoryByteCount - charge.byteCount, added > 0
         else { return }
+        if charge.byteCount == 0 { charge.database = database() }
         try manager.charge(added, to: charge.database, capacity: context.accountant.policy.capacity)
         charge.byteCount += added
-    }
-
-    /// Whether `transaction` has outgrown the memory that is charged to nobody.
-    package static func needsCharge(_ transaction: Transaction) -> Bool {
-        transaction.workspace.writes.byteCount + transaction.readByteCount > allowanceByteCount
-    }
-
-    /// Its work memory is charged to the first database that is named here.
-    package func chargeMemory(to database: String) {
-        lock.withLock { if charge.database.isEmpty, charge.byteCount == 0 { charge.database = database } }
     }
 
     /// Ends an active transaction because of `cause`, which later requests report.

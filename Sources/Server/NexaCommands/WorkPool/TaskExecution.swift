@@ -156,7 +156,7 @@ struct TaskExecution: ~Copyable {
         guard let transaction else { return try step(in: nil) }
         slice.call.wantsToken = false
         let statements = Statements(executor: slice.executor)
-        let result = try statements.run(in: transaction, task.type, step)
+        let result = try statements.run(in: transaction, task.type, step, database: { task.database })
         if case .responded = result { return .responded(hold: 0) }
         return result
     }

@@ -46,29 +46,21 @@ struct Statements: RequestHandler {
             defer { call.transaction = nil }
             try checkStatement(call.type, payload)
             try executor.admit(&call, payload, session, task, isStatement: true)
-            defer { if OpenTransaction.needsCharge(transaction) { charge(open, &session) } }
             if executor.membership.directory != nil { open.isPlaced.store(true, ordering: .relaxed) }
             return try executor.dispatch(&call, payload, &session, nil, output)
+        } database: {
+            fields.databaseOfCollection(session)
         }
         if case .responded = outcome { return .responded(hold: 0, commitCount: 0) }
-        if case .work(let work) = outcome {
-            work.transaction = open
-            charge(open, &session)
-        }
+        if case .work(let work) = outcome { work.transaction = open }
         return outcome
-    }
-
-    /// For a permitted statement that needs work memory, or may in a later slice. `session` is `inout`
-    /// so that the caller does not copy it.
-    @inline(never)
-    private func charge(_ open: OpenTransaction, _ session: inout Session) {
-        open.chargeMemory(to: fields.databaseOfCollection(session))
     }
 
     /// Runs a statement, or one slice of it. A write that fails aborts the transaction, because part
     /// of it may be buffered.
     func run<Result>(
-        in open: OpenTransaction, _ type: MessageType, _ body: (Transaction) throws(DocumentError) -> Result
+        in open: OpenTransaction, _ type: MessageType, _ body: (Transaction) throws(DocumentError) -> Result,
+        database: () -> String
     ) throws(DocumentError) -> Result {
         let transaction: Transaction = try open.check()
         defer { withExtendedLifetime(transaction) {} }
@@ -77,14 +69,14 @@ struct Statements: RequestHandler {
                 throw DocumentError(.badRequest, "\(type.name) cannot be part of a read-only transaction")
             }
             let result: Result = try body(transaction)
-            try open.check()
+            try open.checkSize(chargingTo: database)
             return result
         } catch {
             if error.isDeferral { throw error }
             if let name = transaction.changedCollection(causing: error) {
                 open.abort(open.error(for: TransactionConflict(name, .catalog)))
             }
-            try open.check()
+            try open.checkSize(chargingTo: database)
             let error: DocumentError = error.code == .notLeader ? TransactionCommands.leadershipChanged : error
             if type.isWrite { open.abort(error) }
             throw error
