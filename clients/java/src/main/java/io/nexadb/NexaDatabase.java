@@ -153,7 +153,8 @@ public final class NexaDatabase {
     /**
      * Returns the size of a database. The result has {@code collections_count}, {@code
      * documents_count}, {@code storage_bytes}, {@code disk_bytes}, {@code index_disk_bytes}, {@code
-     * estimated_count}, {@code count_is_exact}, {@code largest_collections}, {@code limits}.
+     * estimated_count}, {@code count_is_exact}, {@code largest_collections}, {@code limits}, {@code
+     * snapshot_leases}, {@code temporary_bytes}, {@code consumers}, {@code retained_log_bytes}.
      */
     public Document stats() {
         return async.scope.await(false, () -> async.stats());
@@ -162,7 +163,8 @@ public final class NexaDatabase {
     /**
      * Returns the size of a database. The result has {@code collections_count}, {@code
      * documents_count}, {@code storage_bytes}, {@code disk_bytes}, {@code index_disk_bytes}, {@code
-     * estimated_count}, {@code count_is_exact}, {@code largest_collections}, {@code limits}.
+     * estimated_count}, {@code count_is_exact}, {@code largest_collections}, {@code limits}, {@code
+     * snapshot_leases}, {@code temporary_bytes}, {@code consumers}, {@code retained_log_bytes}.
      */
     public Document stats(DatabaseStatsOptions options) {
         return async.scope.await(false, () -> async.stats(options));
@@ -193,7 +195,8 @@ public final class NexaDatabase {
 
     /**
      * Acknowledges the events of a consumer up to a position. An earlier position has no effect.
-     * The result has {@code advanced}, {@code resume_token}.
+     * The token of a stream with another scope than the consumer's is {@code CONFLICT}. The result
+     * has {@code advanced}, {@code resume_token}.
      */
     public Document advanceConsumer(String name) {
         return async.scope.await(true, () -> async.advanceConsumer(name));
@@ -201,7 +204,8 @@ public final class NexaDatabase {
 
     /**
      * Acknowledges the events of a consumer up to a position. An earlier position has no effect.
-     * The result has {@code advanced}, {@code resume_token}.
+     * The token of a stream with another scope than the consumer's is {@code CONFLICT}. The result
+     * has {@code advanced}, {@code resume_token}.
      */
     public Document advanceConsumer(String name, AdvanceConsumerOptions options) {
         return async.scope.await(true, () -> async.advanceConsumer(name, options));
