@@ -45,6 +45,11 @@ def with_directory(create: Callable[[], None]) -> None:
     wait_until(attempt, "the directory", every=0.1)
 
 
+def contents(app: Application, database: str) -> dict[str, dict[Key, dict]]:
+    return {name: {Key(each["_id"]): each for each in read_all(lambda: app.admin.collection(name, database=database).find({}))}
+            for name in app.admin.list_collections(database=database)}
+
+
 class Recovery:
     def __init__(self, app: Application, streams: Streams) -> None:
         self.streams, self.saved = streams, present(app)
@@ -101,22 +106,20 @@ class Recovery:
         self.check(app)
 
     def rename_database(self, app: Application, name: str) -> None:
-        """There and back. The limits go along, and the consumer ends."""
+        """There and back. The limits go along, and the streams end."""
         self.streams.expire(app, name)
         spare = app.spare_name()
         with_directory(lambda: app.admin.rename_database(app.database, spare))
         assert app.database not in app.admin.list_databases()
         assert_same(read_all(lambda: app.admin.collection(name, database=spare).find({})), app.model[name].documents, spare)
-        self.expect_arrival(app, spare)
         with_directory(lambda: app.admin.rename_database(spare, app.database))
-        self.streams.replace_consumer(app)
+        app.pulse()
+        self.streams.reopen(app, name, contents(app, app.database))
         self.check(app)
 
     def expect_arrival(self, app: Application, database: str) -> None:
         app.admin.collection("marker", database=database).put("pulse", {})
-        self.streams.mirror.arriving = {
-            name: {Key(each["_id"]): each for each in read_all(lambda: app.admin.collection(name, database=database).find({}))}
-            for name in app.admin.list_collections(database=database)}
+        self.streams.mirror.arriving = contents(app, database)
 
     def check(self, app: Application) -> None:
         self.streams.follow(app)

@@ -79,12 +79,12 @@ class LiveQuery:
 class Mirror:
     """The collections as the database's change stream describes them."""
 
-    def __init__(self, app: Application) -> None:
+    def __init__(self, app: Application, after: tuple[int, int] | None = None) -> None:
         self.collections: dict[str, dict[Key, dict]] = collections.defaultdict(dict)
         #: The contents of collections that are about to come from another database, which has no
         #: events here.
         self.arriving: dict[str, dict[Key, dict]] = {}
-        self.stream = app.db.watch(read_preference="nearest")
+        self.stream = app.db.watch(read_preference="nearest", after=after)
         self.stream.open()
 
     def apply(self, change: nexadb.ChangeEvent) -> None:
@@ -110,8 +110,11 @@ class Mirror:
 class Streams:
     def __init__(self, app: Application, mirror: Mirror) -> None:
         #: Its use depends on when events arrive, so it must not decide the steps.
-        self.rng, first = random.Random(app.rng.random()), app.db.collection(model.NAMES[0])
-        self.mirror = mirror
+        self.rng = random.Random(app.rng.random())
+        self.open(app, mirror, model.NAMES[0])
+
+    def open(self, app: Application, mirror: Mirror, name: str) -> None:
+        self.mirror, first = mirror, app.db.collection(name)
         self.filtered = FilteredStream(self.rng, first, mirror.stream.resume_token)
         self.consumer = LiveQuery(self.rng, first, consumer=CONSUMER)
         self.live = self.live_query(app, first.name)
@@ -149,11 +152,15 @@ class Streams:
             self.consumer.acknowledge()
         self.consumer.restart()
 
-    def replace_consumer(self, app: Application) -> None:
-        """The rename of its database has ended it."""
-        self.consumer.stream.close()
+    def reopen(self, app: Application, name: str, contents: dict[str, dict[Key, dict]]) -> None:
+        """A rename of the database has ended the consumer and the tokens. `contents` is the state
+        at the application's last write."""
+        for each in (self.mirror, self.filtered, self.consumer, self.live, self.starting):
+            each.stream.close()
         assert CONSUMER not in {each["name"] for each in app.db.list_consumers()}
-        self.consumer = LiveQuery(self.rng, self.consumer.collection, consumer=CONSUMER)
+        mirror = Mirror(app, after=app.db.position)
+        mirror.collections.update(contents)
+        self.open(app, mirror, name)
 
     def follow(self, app: Application, _: str = "") -> None:
         """The change stream, up to a marker, yields the model. Expired documents may await their
