@@ -14,7 +14,7 @@ public func fuzzChange(_ data: UnsafePointer<UInt8>, _ count: Int) -> CInt {
         precondition(
             ResumeToken.encode(token.position, scope: token.scope) == Array(input),
             "a token that was taken is the one that would be made")
-        precondition(position.log.nextLSN > 0)
+        precondition(token.position.log.nextLSN > 0)
     }
     var cursor = BatchCursor(input)
     var operations = 0
