@@ -57,7 +57,7 @@ private func sent(_ value: MessagePackValue) throws -> MoveFields {
 /// A node does not start on a placement that it cannot read, so every successor must be readable.
 private func follow(_ placement: Placement) {
     let successors: [Placement?] = [
-        placement, try? placement.beginning(to: ["a:1"]), try? placement.aborting(),
+        placement, try? placement.beginning(to: ["a:1"], revisionBase: .zero), try? placement.aborting(),
         try? placement.fencing(ticket: placement.ticket), try? Placement.adopting(placement, secret: placement.secret),
         try? Placement.importing(nil, hasDatabase: false, from: placement, at: ["a:1"]), placement.discarding(after: placement),
     ]
